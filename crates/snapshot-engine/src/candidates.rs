@@ -1,6 +1,6 @@
 //! The nodes to contact after a restart.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -37,8 +37,7 @@ impl fmt::Display for Candidate<'_> {
     }
 }
 
-/// The nodes to contact before all others.
-#[derive(Default)]
+/// The nodes that earlier runs have seen, the most promising first.
 pub(crate) struct Ranking<'a> {
     pub(crate) nodes: Vec<Ranked<'a>>,
     /// Whether the other alive nodes are less promising than these.
@@ -48,42 +47,64 @@ pub(crate) struct Ranking<'a> {
 impl State {
     /// Returns the nodes to contact after a restart, without `own`.
     ///
-    /// Alive nodes come first: those that earlier runs have [seen](Self::seen), the most promising first, and then the
-    /// others, in random order so that agents do not all start with the same one. Failed nodes follow, the newest first.
+    /// Alive nodes come first, in random order so that agents do not all start with the same one. Every third of them is
+    /// instead the most promising node that earlier runs have [seen](Self::seen). Failed nodes follow, the newest first.
     /// The shuffle takes time and 4 bytes for each alive node, however few the caller uses.
     pub fn rejoin_candidates(
         &self,
         own: Option<Name<'_>>,
         seed: u64,
     ) -> impl Iterator<Item = Candidate<'_>> {
+        self.candidates(own, seed, &self.contact_ranking(own, seed).nodes)
+    }
+
+    /// Returns the candidates, with the alive nodes of this ranking in every third place.
+    ///
+    /// Any ranking can be wrong, as after a whole pool was retired. With a third of the places, it delays the first live
+    /// node by at most a half.
+    pub(crate) fn candidates<'a>(
+        &'a self,
+        own: Option<Name<'_>>,
+        seed: u64,
+        ranking: &[Ranked<'a>],
+    ) -> impl Iterator<Item = Candidate<'a>> + use<'a> {
+        let own = own.map(|own| own.as_bytes().to_vec());
+        let is_other = move |name: Name<'_>| own.as_deref() != Some(name.as_bytes());
         let mut order: Vec<_> = self.alive.places().collect();
         order.shuffle(&mut SmallRng::seed_from_u64(seed));
-        let ranked = self.contact_ranking(own, seed).nodes.into_iter();
-        let ranked: Vec<_> =
-            ranked.filter_map(|it| Some((it.name, self.addr_of(it.name)?))).collect();
-        let early: BTreeSet<_> = ranked.iter().map(|&(name, _)| name).collect();
-        let others = order.into_iter().filter_map(|place| self.alive.at(place));
-        let alive = ranked.into_iter().chain(others.filter(move |(name, _)| !early.contains(name)));
+        let is_peer = is_other.clone();
+        let random = order.into_iter().filter_map(|place| self.alive.at(place));
+        let mut random = random.filter(move |&(name, _)| is_peer(name));
+        let ranked = ranking.iter().filter_map(|it| Some((it.name, self.addr_of(it.name)?)));
+        let mut ranked: VecDeque<_> = ranked.collect();
+        let mut taken = BTreeSet::new();
+        let alive = (1_usize..).map_while(move |place| {
+            if place % 3 == 0
+                && let Some(node) = ranked.pop_front()
+            {
+                taken.insert(node.0);
+                return Some(node);
+            }
+            let node = random.find(|(name, _)| !taken.contains(name))?;
+            ranked.retain(|other| other.0 != node.0);
+            Some(node)
+        });
         let alive = alive.map(|(name, addr)| Candidate { name, addr, failed: None });
-        let failed = self.failed.newest_first();
-        let failed = failed.map(|node| Candidate {
+        let failed = self.failed.newest_first().filter(move |node| is_other(node.name));
+        alive.chain(failed.map(|node| Candidate {
             name: node.name,
             addr: node.addr,
             failed: Some(node.failure.at),
-        });
-        let own = own.map(|own| own.as_bytes().to_vec());
-        alive
-            .chain(failed)
-            .filter(move |candidate| own.as_deref() != Some(candidate.name.as_bytes()))
+        }))
     }
 
-    /// Returns the nodes to contact before all others, without `own`.
+    /// Returns the nodes that earlier runs have seen, without `own`.
     ///
     /// Only a node that has returned shows that the host records the nodes that it knows. Without one, its real peers may
-    /// have no rank, so only a few nodes go before them.
+    /// have no rank, so only a few nodes get an early place.
     pub(crate) fn contact_ranking(&self, own: Option<Name<'_>>, seed: u64) -> Ranking<'_> {
         const ON_TRIAL: usize = 4;
-        let mut nodes = self.ranking(|nodes| nodes.shuffle(&mut SmallRng::seed_from_u64(seed)));
+        let mut nodes = self.ranking(|nodes| nodes.shuffle(&mut SmallRng::seed_from_u64(!seed)));
         nodes.retain(|it| Some(it.name) != own);
         // Without the name of the host, one of the nodes may be the host.
         let returned = nodes.iter().filter(|it| it.has_returned()).count();

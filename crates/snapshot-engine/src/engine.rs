@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `deferred` | members of a burst, handled together |
 //! | `recorder` | events become changes of the state, and records |
-//! | `failure_clock` | the age of failures, whatever the wall clock shows |
+//! | `failure_clock`, `acquaintance` | the age of failures, whatever the wall clock shows, and since when they may expire |
 //! | `missing` | nodes that went while the host was off |
 //! | `sightings` | the nodes that this run has seen, for the order of contacts after the next start |
 //! | `pending` | the write buffer |
@@ -16,16 +16,18 @@
 //! | `batches`, `scan` | the contents of a new file |
 //! | `effect` | file operations as values |
 
+use alloc::vec::Vec;
 use core::fmt;
 
 use snapshot_format::Name;
 
 use crate::nodes::GROUP;
 use crate::{
-    Candidate, Cause, Event, Health, Instant, Now, Policy, Position, Progress, Rejoin, Report,
-    State, Stats,
+    Candidate, Cause, Event, Health, Instant, Member, Now, Policy, Position, Progress, Rejoin,
+    Report, State, Stats,
 };
 
+mod acquaintance;
 mod batches;
 mod deferred;
 mod effect;
@@ -273,11 +275,12 @@ impl Engine {
 
     /// Handles that the host begins to close the log. Call it before the last [`request_sync`](Self::request_sync).
     ///
-    /// The order of contacts is recorded, and no more missing nodes fail. A request starts the rewrite of a stale log at
-    /// once, however many have failed.
+    /// The order of contacts is recorded, expired nodes are dropped, and no more missing nodes fail. A request starts the
+    /// rewrite of a stale log at once, however many have failed.
     pub fn handle_close(&mut self) {
         self.catch_up();
         self.recorder.end_sightings(self.deferred.now);
+        self.recorder.forget_all_old(self.deferred.now);
         self.recorder.missing = None;
         self.recorder.rewrite.is_closing = true;
     }
@@ -308,21 +311,32 @@ impl Engine {
         state.rejoin_candidates(policy.identity.node(), seed)
     }
 
-    /// Returns a [`Rejoin`] for the [`rejoin_candidates`](Self::rejoin_candidates), with the owner and the rules for failed
-    /// and missing nodes of the policy. Its times continue from `now`.
+    /// Returns the alive nodes whose join was recorded in this run.
+    pub fn members(&mut self) -> impl Iterator<Item = Member<'_>> {
+        self.catch_up();
+        self.recorder.members()
+    }
+
+    /// Returns a [`Rejoin`] for the [`rejoin_candidates`](Self::rejoin_candidates), with the owner and the limits of the
+    /// policy. It knows the [`members`](Self::members) and the failures of this run, and its times continue from `now`.
     #[must_use]
     pub fn rejoin(&mut self, now: Now, seed: u64) -> Rejoin {
         self.catch_up();
-        let Recorder { state, policy, failure_clock, missing, .. } = &mut self.recorder;
-        let with_age = state.rejoin_candidates(policy.identity.node(), seed).map(|candidate| {
-            let failed = state.failed.of(candidate.name);
-            (candidate, failed.map(|node| failure_clock.age(now, node.failure)))
-        });
+        let Recorder { state, policy, .. } = &self.recorder;
         let ranking = state.contact_ranking(policy.identity.node(), seed);
-        let mut rejoin = Rejoin::with_ages(with_age, &ranking, policy, seed, now.instant);
-        if let Some(missing) = missing {
-            let after = missing.remaining(now.instant);
-            rejoin.fail_unreported_after(after, |name| missing.contains(name));
+        // A ranking that is not reliable gets no turn of its own, but only early places among the candidates.
+        let (ranked, on_trial) = if ranking.is_reliable {
+            (&*ranking.nodes, &[][..])
+        } else {
+            (&[][..], &*ranking.nodes)
+        };
+        let candidates = state.candidates(policy.identity.node(), seed, on_trial);
+        let mut rejoin = Rejoin::with_ranking(candidates, ranked, policy, seed, now.instant);
+        let lost = state.failed.newest_first().take_while(|node| node.failure.seen.is_some());
+        let lost: Vec<_> = lost.map(|node| Member::trusted(node.name, node.addr)).collect();
+        let joins = self.recorder.members().chain(lost.iter().copied()).map(Event::MemberJoin);
+        for event in joins.chain(lost.iter().rev().copied().map(Event::MemberFailed)) {
+            rejoin.handle_event(now.instant, &event);
         }
         rejoin
     }

@@ -35,7 +35,6 @@ extern crate alloc;
 #[cfg(feature = "std")]
 extern crate std;
 
-mod acquaintance;
 mod candidates;
 mod debug;
 mod document;

@@ -49,7 +49,9 @@ impl FailureClock {
         if let Some(seen) = failure.seen {
             return now.instant.0.saturating_sub(seen.0);
         }
-        let stored = Duration::from_millis(start.wall.0.saturating_sub(failure.at.0));
+        // If the wall clock was set in this run, either of its readings may be the wrong one.
+        let start_wall = start.wall.min(wall_clock_time(now, start.instant));
+        let stored = Duration::from_millis(start_wall.0.saturating_sub(failure.at.0));
         let stored = if stored > MAX_STORED_AGE { Duration::ZERO } else { stored };
         stored.saturating_add(now.instant.0.saturating_sub(start.instant.0))
     }

@@ -39,12 +39,8 @@ impl Missing {
         (missing.nodes.len() > 0).then(|| Box::new(missing))
     }
 
-    pub(super) fn contains(&self, name: Name<'_>) -> bool {
-        self.nodes.addr_of(name).is_some()
-    }
-
     /// Returns for how much longer the host must have a peer.
-    pub(super) fn remaining(&self, now: Instant) -> Duration {
+    fn remaining(&self, now: Instant) -> Duration {
         let passed = self.has_peer_since.map(|since| now.0.saturating_sub(since.0));
         self.remaining.saturating_sub(passed.unwrap_or_default())
     }

@@ -1,22 +1,30 @@
 //! Turns events into changes of the state and records in the write buffer.
 
 use alloc::boxed::Box;
+use core::time::Duration;
 
 use snapshot_format::{Addr, LamportTime, Name, Record};
 
 use super::LogStart;
+use super::acquaintance::Acquaintance;
 use super::failure_clock::FailureClock;
 use super::log::{Log, RunningCall};
 use super::missing::Missing;
 use super::pending::Pending;
 use super::rewrite::Rewrite;
 use super::sightings::Sightings;
-use crate::acquaintance::Acquaintance;
 use crate::health::{Cause, Health, Warning};
 use crate::nodes::Failure;
 use crate::{
     Dropped, Durability, Event, Instant, Member, Now, Policy, Position, Progress, State, Stats,
 };
+
+/// Maximum number of expired nodes that a join drops, so that no event takes long.
+const FORGOTTEN_PER_JOIN: usize = 4;
+
+/// For how long after the first peer the failed nodes of the file stay, however old the wall clock makes them. In that
+/// time, a wrong date is usually corrected, and the other side of a partition is dialled.
+const GRACE: Duration = Duration::from_secs(3600);
 
 /// The state machine that [`Engine`](crate::Engine) drives. It handles each event at once.
 ///
@@ -58,6 +66,8 @@ pub(super) struct Recorder {
     pub(super) stats: Stats,
     /// Until the host has met another node, it cannot tell that a failed one is gone for good.
     acquaintance: Acquaintance,
+    /// Whether the file had alive nodes. Each join then marks its node, to tell it from those that are no members.
+    marks_members: bool,
     pub(super) failure_clock: FailureClock,
 }
 
@@ -72,7 +82,10 @@ impl Recorder {
         let recovered = Position(1);
         let written = if start == LogStart::Missing { Position(0) } else { recovered };
         let acquaintance = Acquaintance::new(policy.identity.node().map(|own| own.as_bytes()));
+        // The state may be a clone of another engine's.
+        state.alive.clear_marks();
         Self {
+            marks_members: !state.is_empty(),
             missing: Missing::new(&policy, &state),
             sightings: Sightings::new(&policy, &mut state),
             policy,
@@ -188,6 +201,21 @@ impl Recorder {
         }
     }
 
+    /// Returns the alive nodes whose join was recorded in this run.
+    pub(super) fn members(&self) -> impl Iterator<Item = Member<'_>> {
+        let alive = &self.state.alive;
+        let places = alive.places().filter(|&place| !self.marks_members || alive.is_marked(place));
+        places.filter_map(|place| alive.at(place)).map(|(name, addr)| Member::trusted(name, addr))
+    }
+
+    /// Drops all failed nodes that have expired. A run may have no join that is late enough for that.
+    pub(super) fn forget_all_old(&mut self, now: Now) {
+        if !self.left {
+            self.forget_old(now, usize::MAX);
+            self.check_overflow(now);
+        }
+    }
+
     fn join(&mut self, now: Now, member: Member<'_>) {
         let record = Record::Alive { name: member.name(), addr: member.addr() };
         let removal = Record::NotAlive { name: member.name() };
@@ -200,8 +228,11 @@ impl Recorder {
         if let Some(sightings) = &mut self.sightings {
             sightings.note(now.instant, change.hash, is_new);
         }
-        self.acquaintance.meet(member.name().as_bytes());
-        self.forget_old(now);
+        if self.marks_members {
+            self.state.alive.mark(&change);
+        }
+        self.acquaintance.meet(now.instant, member.name().as_bytes());
+        self.forget_old(now, FORGOTTEN_PER_JOIN);
     }
 
     pub(super) fn fail(&mut self, now: Now, member: Member<'_>) {
@@ -232,15 +263,14 @@ impl Recorder {
         }
     }
 
-    /// Drops failed nodes that are older than the retention, a few at a time so that no event takes long.
-    fn forget_old(&mut self, now: Now) {
-        const AT_A_TIME: usize = 4;
-        if !self.acquaintance.has_met_another() {
-            return;
-        }
-        for _ in 0..AT_A_TIME {
+    /// Drops at most this many failed nodes that are older than the retention.
+    fn forget_old(&mut self, now: Now, max: usize) {
+        let Some(met) = self.acquaintance.first_met() else { return };
+        let retention = self.policy.failed_retention;
+        for _ in 0..max {
             let Some((failure, name)) = self.state.failed.oldest() else { return };
-            if self.failure_clock.age(now, failure) <= self.policy.failed_retention {
+            let is_spared = failure.seen.is_none() && now.instant < met + GRACE.min(retention);
+            if self.failure_clock.age(now, failure) <= retention || is_spared {
                 return;
             }
             if let Ok(of) = Name::new(&name) {

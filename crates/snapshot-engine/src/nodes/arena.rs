@@ -171,7 +171,21 @@ impl Arena {
         Place::new(address)
     }
 
-    /// Marks a place whose node has moved.
+    /// Gives a node a mark, which it keeps until its next change.
+    pub(crate) fn mark(&mut self, place: Place) {
+        Frame::mark(self.memory.at_mut(place.address()));
+    }
+
+    pub(crate) fn unmark(&mut self, place: Place) {
+        let node = self.memory.at_mut(place.address());
+        Frame::read(node).update(node);
+    }
+
+    pub(crate) fn is_marked(&self, place: Place) -> bool {
+        Frame::is_marked(self.memory.at(place.address()))
+    }
+
+    /// Notes that the node of a place has moved.
     pub(crate) fn leave(&mut self, place: Place) {
         let node = self.memory.at_mut(place.address());
         let was = Frame::read(node);
@@ -230,6 +244,9 @@ impl Arena {
             if frame.state != NodeState::Moved {
                 let name = Name::unchecked(frame.name(node));
                 let to = frame.addr(node).map(|addr| self.add(name, Addr::unchecked(addr)));
+                if let Some(to) = to.filter(|_| Frame::is_marked(node)) {
+                    self.mark(to);
+                }
                 moved(name, from, to);
             }
             at += frame.room;

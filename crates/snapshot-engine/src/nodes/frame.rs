@@ -13,6 +13,9 @@ const SHORT: usize = 4;
 /// Size of the header of a long node: 0 units and the state, then the same three numbers with 4 bytes each.
 const LONG: usize = SHORT + 3 * size_of::<u32>();
 
+/// A bit beside the state. Each change of the node clears it.
+const MARK: u8 = 0x80;
+
 /// A space separates name and address, so that both are copied at once into an `alive` line.
 const SPACE: usize = 1;
 
@@ -53,7 +56,7 @@ impl Frame {
     #[inline]
     pub(crate) fn read(node: &[u8]) -> Self {
         let &[units, name_len, addr_len, state] = node.first_chunk().expect("a node is longer");
-        let state = match state {
+        let state = match state & !MARK {
             0 => NodeState::Gone,
             1 => NodeState::Alive,
             _ => NodeState::Moved,
@@ -96,6 +99,15 @@ impl Frame {
             node[LONG - size_of::<u32>()..LONG].copy_from_slice(&word(self.addr_len));
         }
         node[3] = self.state as u8;
+    }
+
+    /// Marks the node that starts here.
+    pub(crate) fn mark(node: &mut [u8]) {
+        node[3] |= MARK;
+    }
+
+    pub(crate) fn is_marked(node: &[u8]) -> bool {
+        node[3] & MARK != 0
     }
 
     const fn is_short(self) -> bool {

@@ -2,6 +2,7 @@
 //!
 //! A single change waits for its cache misses. [`memory`](super::memory) makes many changes together.
 
+use alloc::vec::Vec;
 use core::hash::Hasher;
 
 use foldhash::SharedSeed;
@@ -20,6 +21,7 @@ pub(crate) struct Table {
     pub(super) index: Index,
     pub(super) arena: Arena,
     pub(super) hasher: Seeds,
+    has_marks: bool,
 }
 
 /// The secrets of the hash function.
@@ -50,7 +52,7 @@ impl Table {
     }
 
     fn with(hasher: Seeds) -> Self {
-        Self { index: Index::new(), arena: Arena::new(), hasher }
+        Self { index: Index::new(), arena: Arena::new(), hasher, has_marks: false }
     }
 
     /// Returns the change that sets or removes the address of a node.
@@ -120,7 +122,7 @@ impl Table {
         /// Maximum number of chunks emptied by one change. A change makes only one or two sparse; there are more after
         /// a scan has ended, and no change should wait for all of them.
         const AT_ONCE: usize = 4;
-        let Self { index, arena, hasher } = self;
+        let Self { index, arena, hasher, .. } = self;
         for _ in 0..AT_ONCE {
             let Some(chunk) = arena.sparse() else { return };
             arena.empty(chunk, |name, from, to| {
@@ -131,6 +133,26 @@ impl Table {
                 }
             });
         }
+    }
+
+    /// Marks the node of a change that was just made. The mark is no part of the state, and takes no memory.
+    pub(crate) fn mark(&mut self, change: &Change<'_>) {
+        if let Some(place) = self.find(change.hash, change.name) {
+            self.arena.mark(place);
+            self.has_marks = true;
+        }
+    }
+
+    pub(crate) fn clear_marks(&mut self) {
+        if core::mem::take(&mut self.has_marks) {
+            for place in self.places().collect::<Vec<_>>() {
+                self.arena.unmark(place);
+            }
+        }
+    }
+
+    pub(crate) fn is_marked(&self, place: Place) -> bool {
+        self.arena.is_marked(place)
     }
 
     pub(crate) fn clear(&mut self) {

@@ -11,11 +11,9 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::time::Duration;
 
-use super::ranks::TOP;
-use crate::Instant;
+use crate::nodes::MAX_RANKED;
 
-/// The size of [`Group::Latest`]. Each of its nodes waits for up to six attempts per node in it, if all groups are due.
-/// With a timeout of 10 s and the longest back-off, four keep that below five minutes.
+/// The size of [`Group::Latest`]. With a third of the turns and a timeout of 10 s, four are dialled within two minutes.
 pub(super) const LATEST: usize = 4;
 
 /// The minimum number of nodes in the first two groups together. Nodes on this side of a partition may outlive the peers
@@ -26,23 +24,26 @@ const RECENT: usize = 32;
 /// another, and takes some seconds for each.
 const OUTAGE_SPAN: Duration = Duration::from_secs(300);
 
+/// The order of the last node in a full ranking.
+#[expect(clippy::cast_possible_wrap, reason = "it is a small constant")]
+const LAST_RANK: i64 = -(MAX_RANKED as i64);
+
 /// Targets that share one turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Group {
-    /// The [`LATEST`] nodes that were alive last, and all that share a place with them, as the alive nodes of a file without
-    /// a ranking do.
+    /// The [`LATEST`] nodes that were alive last. The ranked nodes of the file count as alive just before its last stop.
     Latest,
     /// The rest of the [`RECENT`] nodes that were alive last, and all that were alive [`OUTAGE_SPAN`] before the newest
     /// failure.
     Recent,
     /// The nodes that have been missing for longer.
     Earlier,
-    /// The alive nodes of the file that have [no rank](super::ranks). They share the turn of [`Earlier`](Self::Earlier).
-    Unseen,
+    /// The alive nodes of the file that no event has reported, in random order, unless they are few.
+    Stored,
     Seed,
 }
 
-/// The groups of nodes, in the order of their first attempts.
+/// The groups that depend on when a node was last alive.
 const OF_NODES: [Group; 3] = [Group::Latest, Group::Recent, Group::Earlier];
 
 /// The missing nodes of each group in [`OF_NODES`], each with its place in the order of contacts and its index.
@@ -57,60 +58,37 @@ pub(super) struct LastAlive {
     order: i64,
 }
 
-/// Which group is next.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Turns {
-    is_turn_of_seeds: bool,
-    /// A position in [`OF_NODES`].
-    next_of_nodes: usize,
-    /// Whether [`Group::Unseen`] had the last turn that it shares.
-    was_unseen: bool,
+impl Group {
+    pub(super) const COUNT: usize = Self::Seed as usize + 1;
 }
 
 impl LastAlive {
-    pub(super) fn new(now: Duration, age: Duration, order: i64) -> Self {
-        let ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
-        Self { ms: ms(now) - ms(age), order }
+    /// The time of the nodes that the file has as alive. It is after that of the ranked nodes, and before all losses.
+    pub(super) const AT_STOP: Self = Self { ms: 0, order: 0 };
+
+    /// Returns the time of the loss with this number in this run, from 1.
+    pub(super) fn lost(now: Duration, number: u32) -> Self {
+        Self { ms: ms(now), order: number.into() }
+    }
+
+    /// Returns the time of the node with this place in the ranking, from 0.
+    pub(super) const fn ranked(place: i64) -> Self {
+        Self { ms: 0, order: -1 - place }
+    }
+
+    /// Returns the time of a failure that was this long before the newest one, which has the number 1.
+    pub(super) fn failed_in_file(age: Duration, number: i64) -> Self {
+        Self { ms: -ms(age), order: LAST_RANK - number }
     }
 
     /// Returns whether this is more than `age` before `now`.
     pub(super) fn is_older(self, age: Duration, now: Duration) -> bool {
-        self.ms < Self::new(now, age, 0).ms
+        self.ms < ms(now) - ms(age)
     }
 }
 
-impl Turns {
-    /// Returns the group of the next attempt. `due` returns since when the first target of a group is due, if it is.
-    ///
-    /// Seeds and nodes alternate, and the groups of nodes share the turns of the nodes. A group skips its turn while an
-    /// earlier group has a node that has waited at least as long. So live nodes come first, and are dialled no less often.
-    /// The unseen nodes wait only for the first group, because they may be as promising as the failed ones.
-    pub(super) fn take(&mut self, due: impl Fn(Group) -> Option<Instant>) -> Option<Group> {
-        let dues = OF_NODES.map(&due);
-        let may_take = |position: usize| {
-            dues[position]
-                .is_some_and(|at| dues[..position].iter().flatten().all(|other| at < *other))
-        };
-        let has_unseen = due(Group::Unseen).is_some_and(|at| dues[0].is_none_or(|it| at < it));
-        let group_at = |position: usize| {
-            let own = may_take(position).then_some(OF_NODES[position]);
-            let is_shared = OF_NODES[position] == Group::Earlier && has_unseen;
-            let is_unseen = is_shared && (own.is_none() || !self.was_unseen);
-            Some((position, if is_unseen { Group::Unseen } else { own? }))
-        };
-        let of_nodes =
-            (self.next_of_nodes..OF_NODES.len()).chain(0..self.next_of_nodes).find_map(group_at);
-        if due(Group::Seed).is_some() && (self.is_turn_of_seeds || of_nodes.is_none()) {
-            self.is_turn_of_seeds = false;
-            return Some(Group::Seed);
-        }
-        let (position, group) = of_nodes?;
-        (self.is_turn_of_seeds, self.next_of_nodes) = (true, (position + 1) % OF_NODES.len());
-        if OF_NODES[position] == Group::Earlier {
-            self.was_unseen = group == Group::Unseen;
-        }
-        Some(group)
-    }
+fn ms(time: Duration) -> i64 {
+    i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
 
 /// Returns the index and the new group of each node that must move.
@@ -129,8 +107,8 @@ pub(super) fn regroup(missing: &Missing, newest_failure: Option<LastAlive>) -> V
         newest_failure.is_some_and(|newest| at < newest && before(newest) > OUTAGE_SPAN.as_millis())
     };
     // A member of this run is far more promising than a node that only earlier runs have seen.
-    let has_lost_member = last_of(1).is_some_and(|at| at.order > TOP.into());
-    let yields = |at: LastAlive| has_lost_member && (1..=TOP.into()).contains(&at.order);
+    let has_lost_member = last_of(1).is_some_and(|at| at.order > 0);
+    let yields = |at: LastAlive| has_lost_member && (LAST_RANK..0).contains(&at.order);
     let group_of = |at| match at {
         _ if Some(at) >= last_of_latest && !yields(at) => Group::Latest,
         _ if Some(at) < last_of_recent && is_earlier(at) => Group::Earlier,

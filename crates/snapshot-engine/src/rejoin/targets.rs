@@ -1,61 +1,50 @@
 //! The nodes and seeds of a rejoin, in queues by their group and in the order in which they were last alive.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::hash::BuildHasher;
-use core::mem::{replace, take};
+use core::mem::take;
 use core::ops::Index;
 use core::time::Duration;
 
 use super::FIRST_WAIT;
-use super::groups::{Group, LastAlive, Missing, regroup};
+use super::groups::{Group, LATEST, LastAlive, Missing, regroup};
 use crate::Instant;
 
 /// A node or a seed.
 #[derive(Clone, Debug)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "they are independent: three for nodes, two for seeds"
-)]
 pub(super) struct Target {
     /// It is empty for a seed.
     pub(super) name: Arc<[u8]>,
+    /// It is empty for a member that came without one.
     pub(super) addr: Box<[u8]>,
-    pub(super) group: Group,
     pub(super) phase: Phase,
-    /// When a missing node was last alive. It is `None` for a member, a node that is gone, and a seed.
+    /// The group of a seed, or of a node that has a `last_alive`.
+    group: Group,
+    /// The place of a missing node in the order of contacts.
     pub(super) last_alive: Option<LastAlive>,
-    /// The [rank](super::ranks) of a candidate until it is a member, or 0. A higher one is more promising.
-    pub(super) rank: u8,
-    /// Whether the node was reported as failed. Only such a node is forgotten for its age.
-    pub(super) has_failed: bool,
-    /// Whether the node [will fail](super::unreported) unless an event reports it.
-    pub(super) is_unreported: bool,
-    /// Whether the node is dialled as soon as it fails. One that was first met in this run waits until the host is alone.
-    pub(super) is_sought: bool,
-    /// The back-off after the next failure.
+    /// When the node has failed. Only such a node is forgotten for its age.
+    pub(super) failure: Option<LastAlive>,
+    /// Whether the node is in [`Group::Stored`]. A ranked one is also in another group.
+    pub(super) is_stored: bool,
+    /// The back-off after the next attempt.
     pub(super) wait: Duration,
-    /// When the attempts began, not counting the time before the host knew another member.
-    pub(super) since: Option<Instant>,
-    /// Whether the last attempt succeeded.
-    pub(super) has_answered: bool,
-    /// Whether a member was recorded at the address of this seed, which counts as its answer.
-    pub(super) has_member: bool,
+    /// Whether an attempt has ended since the target went missing.
+    pub(super) is_tried: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     Due(Instant),
     InProgress,
-    /// The node is a member, or the seed has answered and the host has met another node.
-    Found,
-    /// The node has left or is forgotten. It is not tried even if the host is alone.
-    Gone,
-    /// It was given up or is not sought yet, and is tried when the host is alone.
+    Member,
+    /// A member has the address of the target, so each attempt would be a full join with that member.
     Resting,
+    /// The node has left or is forgotten.
+    Gone,
 }
 
 /// A place in a queue. Of the targets that are due at the same time, the one that was alive last is first.
@@ -65,78 +54,67 @@ type Waiting = (Instant, Reverse<Option<LastAlive>>, usize);
 #[derive(Clone, Default)]
 pub(super) struct Targets {
     all: Vec<Target>,
+    /// The indices of the nodes by their name.
+    nodes: BTreeMap<Arc<[u8]>, usize>,
     /// The indices of removed targets, which are used again.
     unused: Vec<usize>,
     /// The waiting targets of each [`Group`].
-    queues: [BTreeSet<Waiting>; 5],
-    /// The nodes that are missing, apart from the unseen ones, and those that have failed.
+    queues: [BTreeSet<Waiting>; Group::COUNT],
     missing: Missing,
     failed: BTreeSet<(LastAlive, usize)>,
-    /// Whether a node has gone missing since the groups were assigned.
-    has_new_missing: bool,
-    in_progress: usize,
-    open_seeds: usize,
-    members: usize,
-    /// The members by the hash of their address. It is made when it is first needed, because it slows each join down.
+    /// The members and the resting targets by the hash of their address. It is made when it is first needed, because it
+    /// slows each join down.
     by_addr: Option<BTreeSet<(u64, usize)>>,
-    unreported: usize,
+    /// Whether the missing nodes have changed since the groups were assigned.
+    has_changed: bool,
+    /// The numbers of nodes and of seeds that wait or are in progress.
+    open: [usize; 2],
+    in_progress: usize,
+    members: usize,
+    stored: usize,
 }
 
 impl Target {
     /// Creates a target that is not tried until its phase changes.
-    pub(super) fn new(name: Arc<[u8]>, addr: &[u8], group: Group) -> Self {
-        Self {
-            name,
-            addr: addr.into(),
-            group,
-            phase: Phase::Gone,
-            last_alive: None,
-            rank: 0,
-            has_failed: false,
-            is_unreported: false,
-            is_sought: false,
-            wait: FIRST_WAIT,
-            since: None,
-            has_answered: false,
-            has_member: false,
-        }
+    const fn new(name: Arc<[u8]>, addr: Box<[u8]>, group: Group) -> Self {
+        let (last_alive, failure, is_stored, is_tried) = (None, None, false, false);
+        let (phase, wait) = (Phase::Gone, FIRST_WAIT);
+        Self { name, addr, phase, group, last_alive, failure, is_stored, wait, is_tried }
     }
 
-    /// Returns whether no attempt has ended since the target was added, went missing or was resumed.
-    pub(super) fn is_untried(&self) -> bool {
-        self.wait == FIRST_WAIT
+    pub(super) fn is_seed(&self) -> bool {
+        self.group == Group::Seed
     }
 
-    /// Returns the place of a missing node in the order of contacts. A rank counts as the moment before this run.
+    const fn is_open(&self) -> bool {
+        matches!(self.phase, Phase::Due(_) | Phase::InProgress)
+    }
+
+    /// Returns the place of a node among the missing ones. A resting node takes none from those that are dialled.
     fn standing(&self) -> Option<LastAlive> {
-        let ranked = LastAlive::new(Duration::ZERO, Duration::ZERO, self.rank.into());
-        self.last_alive.map(|at| if self.rank > 0 { at.max(ranked) } else { at })
-    }
-
-    fn is_member(&self) -> bool {
-        self.phase == Phase::Found && self.group != Group::Seed
-    }
-
-    /// Marks a node as missing. It is in the first group until [`Targets::assign_groups`] moves it.
-    pub(super) const fn miss(&mut self, last_alive: LastAlive, has_failed: bool) {
-        (self.last_alive, self.has_failed) = (Some(last_alive), has_failed);
-        (self.group, self.rank) = (Group::Latest, 0);
+        self.last_alive.filter(|_| self.is_open())
     }
 }
 
 impl Targets {
-    /// Adds a [new](Target::new) target, and returns its index.
-    pub(super) fn add(&mut self, target: Target) -> usize {
-        let Some(index) = self.unused.pop() else {
-            self.all.push(target);
-            return self.all.len() - 1;
-        };
-        self.all[index] = target;
-        index
+    /// Returns the index of a node, and adds the node as [gone](Phase::Gone) if it is new.
+    pub(super) fn node(&mut self, name: &[u8]) -> usize {
+        self.find(name).unwrap_or_else(|| {
+            let name = Arc::<[u8]>::from(name);
+            let index = self.add(Target::new(Arc::clone(&name), Box::default(), Group::Latest));
+            self.nodes.insert(name, index);
+            index
+        })
     }
 
-    /// Lets a new target take the place of one that is [gone](Phase::Gone).
+    pub(super) fn add_seed(&mut self, addr: &[u8], due: Instant) {
+        let index = self.add(Target::new(Arc::default(), addr.into(), Group::Seed));
+        self.change(index, |seed| seed.phase = Phase::Due(due));
+    }
+
+    /// Lets a new target take the place of a node that is [gone](Phase::Gone).
     pub(super) fn remove(&mut self, index: usize) {
+        self.nodes.remove(&self.all[index].name);
         self.unused.push(index);
     }
 
@@ -145,30 +123,93 @@ impl Targets {
         self.set_listed(index, false);
         change(&mut self.all[index]);
         self.set_listed(index, true);
-        self.has_new_missing |= self.all[index].standing() > before;
+        self.has_changed |= self.all[index].standing() != before;
     }
 
-    /// Marks a node as unreported. This is faster than a [`change`](Self::change), because no set depends on the mark.
-    pub(super) fn mark_unreported(&mut self, index: usize) {
-        self.unreported += usize::from(!replace(&mut self.all[index].is_unreported, true));
+    /// Takes a node out of its groups, and gives it a new phase and perhaps a new address. If it was a member and frees
+    /// its address, the targets that rest because of it are due.
+    pub(super) fn end_search(
+        &mut self,
+        index: usize,
+        phase: Phase,
+        addr: Option<&[u8]>,
+        now: Instant,
+    ) {
+        let old = &self.all[index];
+        let addr = addr.filter(|addr| **addr != *old.addr);
+        let is_freed = old.phase == Phase::Member && (phase != Phase::Member || addr.is_some());
+        let resting =
+            if is_freed { self.at(&old.addr, Phase::Resting).collect() } else { Vec::new() };
+        for index in resting {
+            self.change(index, |target| target.phase = Phase::Due(now + FIRST_WAIT));
+        }
+        self.change(index, |target| {
+            let addr = addr.map_or_else(|| take(&mut target.addr), Box::from);
+            *target = Target { phase, ..Target::new(take(&mut target.name), addr, Group::Latest) };
+        });
+    }
+
+    /// Makes the resting targets, the seeds and the nodes of the first two groups due at once, with the first back-off.
+    ///
+    /// Untried nodes go to the front of their queues. The others keep their places if they are due already, so that each is
+    /// reached even if the host is isolated often.
+    pub(super) fn hurry(&mut self, now: Instant) {
+        self.assign_groups();
+        let front = self.earliest_due().map_or(now, |due| due.min(now));
+        let queues =
+            [Group::Seed, Group::Latest, Group::Recent].map(|it| &self.queues[it as usize]);
+        let waiting = queues.into_iter().flatten().map(|&(.., index)| index);
+        let resting = self.by_addr.iter().flatten().map(|&(_, index)| index);
+        for index in waiting.chain(resting).collect::<Vec<_>>() {
+            self.change(index, |target| {
+                target.wait = FIRST_WAIT;
+                target.phase = match target.phase {
+                    Phase::Due(_) if !target.is_tried => Phase::Due(front),
+                    Phase::Due(due) => Phase::Due(due.min(now)),
+                    Phase::Resting => Phase::Due(now),
+                    other => other,
+                };
+            });
+        }
     }
 
     /// Moves the missing nodes to the groups that their order gives them now.
     pub(super) fn assign_groups(&mut self) {
-        if !take(&mut self.has_new_missing) {
-            return;
+        // So few of them need no group of their own. They were alive at the last stop, so they are among the latest.
+        if (1..=LATEST).contains(&self.stored) {
+            for index in 0..self.all.len() {
+                if self.all[index].is_stored {
+                    let last_alive = Some(LastAlive::AT_STOP);
+                    self.change(index, |it| (it.is_stored, it.last_alive) = (false, last_alive));
+                }
+            }
         }
-        for (index, group) in regroup(&self.missing, self.failed.last().map(|&(at, _)| at)) {
-            self.change(index, |target| target.group = group);
+        if take(&mut self.has_changed) {
+            for (index, group) in regroup(&self.missing, self.failed.last().map(|&(at, _)| at)) {
+                self.change(index, |target| target.group = group);
+            }
         }
+    }
+
+    /// Returns whether a member has the address of a seed, or of a node that was tried before.
+    pub(super) fn is_covered(&mut self, index: usize) -> bool {
+        let Self { all, by_addr, .. } = self;
+        if !all[index].is_seed() && !all[index].is_tried {
+            return false;
+        }
+        by_addr.get_or_insert_with(|| {
+            let members = all.iter().zip(0..).filter(|(target, _)| target.phase == Phase::Member);
+            members.map(|(target, index)| (hash(&target.addr), index)).collect()
+        });
+        self.at(&self.all[index].addr, Phase::Member).next().is_some()
+    }
+
+    pub(super) fn find(&self, name: &[u8]) -> Option<usize> {
+        self.nodes.get(name).copied()
     }
 
     pub(super) fn get(&self, index: usize) -> Option<&Target> {
         self.all.get(index)
-    }
-
-    pub(super) const fn len(&self) -> usize {
-        self.all.len()
     }
 
     /// Returns when the first target in the queue of a group is due, and its index.
@@ -182,48 +223,47 @@ impl Targets {
     }
 
     /// Returns the number of targets that wait or are in progress.
-    pub(super) fn open(&self) -> usize {
-        self.queues.iter().map(BTreeSet::len).sum::<usize>() + self.in_progress
+    pub(super) const fn open(&self) -> usize {
+        self.open[0] + self.open[1]
     }
 
-    /// Returns the number of seeds among the [`open`](Self::open) targets.
-    pub(super) const fn open_seeds(&self) -> usize {
-        self.open_seeds
+    /// Returns the number of nodes among the [`open`](Self::open) targets.
+    pub(super) const fn open_nodes(&self) -> usize {
+        self.open[0]
     }
 
     pub(super) const fn in_progress(&self) -> usize {
         self.in_progress
     }
 
-    /// Returns the number of nodes that are members.
     pub(super) const fn members(&self) -> usize {
         self.members
-    }
-
-    pub(super) fn has_member_at(&mut self, addr: &[u8]) -> bool {
-        if self.members == 0 {
-            return false;
-        }
-        let Self { all, by_addr, .. } = self;
-        let by_addr = by_addr.get_or_insert_with(|| {
-            let members = all.iter().zip(0..).filter(|(target, _)| target.is_member());
-            members.map(|(target, index)| (hash(&target.addr), index)).collect()
-        });
-        let key = hash(addr);
-        by_addr.range((key, 0)..=(key, usize::MAX)).any(|&(_, index)| *all[index].addr == *addr)
-    }
-
-    pub(super) const fn unreported(&self) -> usize {
-        self.unreported
     }
 
     pub(super) fn failed_len(&self) -> usize {
         self.failed.len()
     }
 
-    /// Returns when the node that failed first was last alive, and its index.
+    /// Returns the failure of the node that failed first, and its index.
     pub(super) fn oldest_failure(&self) -> Option<(LastAlive, usize)> {
         self.failed.first().copied()
+    }
+
+    fn add(&mut self, target: Target) -> usize {
+        let Some(index) = self.unused.pop() else {
+            self.all.push(target);
+            return self.all.len() - 1;
+        };
+        self.all[index] = target;
+        index
+    }
+
+    /// Returns the members or the resting targets at an address.
+    fn at(&self, addr: &[u8], phase: Phase) -> impl Iterator<Item = usize> {
+        let key = hash(addr);
+        let found = self.by_addr.iter().flat_map(move |it| it.range((key, 0)..=(key, usize::MAX)));
+        let is_it = move |target: &Target| target.phase == phase && *target.addr == *addr;
+        found.map(|&(_, index)| index).filter(move |&index| is_it(&self.all[index]))
     }
 
     /// Enters a target into the sets and counts to which it belongs, or takes it out of them.
@@ -231,34 +271,36 @@ impl Targets {
         fn set<T: Ord>(set: &mut BTreeSet<T>, item: T, is_listed: bool) {
             _ = if is_listed { set.insert(item) } else { set.remove(&item) };
         }
-        let count = |count: &mut usize| if is_listed { *count += 1 } else { *count -= 1 };
-        let Target { group, phase, last_alive, has_failed, is_unreported, .. } = self.all[index];
-        let standing = self.all[index].standing();
-        if is_unreported {
-            count(&mut self.unreported);
-        }
-        if group == Group::Seed && matches!(phase, Phase::Due(_) | Phase::InProgress) {
-            count(&mut self.open_seeds);
-        }
-        match phase {
-            Phase::Due(at) => {
-                set(&mut self.queues[group as usize], (at, Reverse(standing), index), is_listed);
+        let count = |count: &mut usize, applies: bool| {
+            *count = if is_listed {
+                *count + usize::from(applies)
+            } else {
+                *count - usize::from(applies)
+            };
+        };
+        let target = &self.all[index];
+        let Target { group, phase, last_alive, failure, is_stored, .. } = *target;
+        count(&mut self.open[usize::from(target.is_seed())], target.is_open());
+        count(&mut self.in_progress, phase == Phase::InProgress);
+        count(&mut self.members, phase == Phase::Member);
+        count(&mut self.stored, is_stored);
+        if let Phase::Due(at) = phase {
+            if target.is_seed() || last_alive.is_some() {
+                set(&mut self.queues[group as usize], (at, Reverse(last_alive), index), is_listed);
             }
-            Phase::InProgress => count(&mut self.in_progress),
-            Phase::Found if group != Group::Seed => {
-                count(&mut self.members);
-                if let Some(by_addr) = &mut self.by_addr {
-                    set(by_addr, (hash(&self.all[index].addr), index), is_listed);
-                }
+            if is_stored {
+                let queue = &mut self.queues[Group::Stored as usize];
+                set(queue, (at, Reverse(None), index), is_listed);
             }
-            Phase::Found | Phase::Gone | Phase::Resting => {}
         }
-        let Some((last_alive, standing)) = last_alive.zip(standing) else { return };
-        if let Some(missing) = self.missing.get_mut(group as usize) {
-            set(missing, (standing, index), is_listed);
+        if let (Phase::Member | Phase::Resting, Some(by_addr)) = (phase, &mut self.by_addr) {
+            set(by_addr, (hash(&target.addr), index), is_listed);
         }
-        if has_failed {
-            set(&mut self.failed, (last_alive, index), is_listed);
+        if let Some(last_alive) = target.standing() {
+            set(&mut self.missing[group as usize], (last_alive, index), is_listed);
+        }
+        if let Some(failure) = failure {
+            set(&mut self.failed, (failure, index), is_listed);
         }
     }
 }

@@ -36,25 +36,17 @@ struct Host {
 /// How the host learns that it has lost the network.
 #[derive(Clone, Copy, Debug)]
 enum Loss {
-    /// Its engine reports that the peers have failed, and it calls `alone`.
-    Alone,
-    /// Its engine is ahead of its events, so it calls `alone` after the first failure, and not again.
-    AloneAtFirstFailure,
-    /// It only calls `alone`.
-    AloneWithoutFailures,
+    /// Its engine reports that the peers have failed, one after another.
+    Failures,
+    /// It reports all of them at the same moment.
+    FailuresAtOnce,
     /// It restarts, and its file has the peers as alive.
     Restart,
     /// The peers fail, and it restarts an hour later.
     LateRestart,
 }
 
-const LOSSES: [Loss; 5] = [
-    Loss::Alone,
-    Loss::AloneAtFirstFailure,
-    Loss::AloneWithoutFailures,
-    Loss::Restart,
-    Loss::LateRestart,
-];
+const LOSSES: [Loss; 4] = [Loss::Failures, Loss::FailuresAtOnce, Loss::Restart, Loss::LateRestart];
 
 impl Host {
     /// Starts a host without a file. It joins its peers.
@@ -102,8 +94,10 @@ impl Host {
         }
     }
 
-    fn alone(&mut self) {
-        self.rejoin.handle_alone(self.now().instant);
+    /// Meets a peer and loses it at once.
+    fn flap(&mut self) {
+        self.record(PEERS[0], true);
+        self.record(PEERS[0], false);
     }
 
     /// Lets workers join and fail one after another, evenly spread over `span`.
@@ -119,22 +113,15 @@ impl Host {
 
     /// Loses the network. These nodes fail after the peers, two seconds apart.
     fn lose_network(&mut self, loss: Loss, others: &[String]) {
-        if matches!(loss, Loss::Alone | Loss::LateRestart) {
+        if !matches!(loss, Loss::Restart) {
             for name in PEERS.into_iter().chain(others.iter().map(String::as_str)) {
-                self.time += Duration::from_secs(2);
+                self.time +=
+                    Duration::from_secs(2) * u32::from(!matches!(loss, Loss::FailuresAtOnce));
                 self.record(name, false);
             }
         }
         match loss {
-            Loss::Alone | Loss::AloneWithoutFailures => self.alone(),
-            Loss::AloneAtFirstFailure => {
-                self.record(PEERS[0], false);
-                self.alone();
-                self.record(PEERS[1], false);
-                for name in others {
-                    self.record(name, false);
-                }
-            }
+            Loss::Failures | Loss::FailuresAtOnce => {}
             Loss::Restart => self.restart(),
             Loss::LateRestart => {
                 self.time += 60 * MINUTE;
@@ -190,7 +177,7 @@ impl Host {
 }
 
 #[test]
-fn two_peers_among_10_000_dead_nodes_are_found_within_five_minutes() {
+fn two_peers_among_10_000_dead_nodes_are_found_within_two_minutes() {
     // The workers die all at once, within the retention, or over three months.
     let spans = [Duration::ZERO, 2 * DAY, 90 * DAY];
     for (span, seeds) in spans.into_iter().flat_map(|span| [(span, 0), (span, 3)]) {
@@ -202,7 +189,7 @@ fn two_peers_among_10_000_dead_nodes_are_found_within_five_minutes() {
             assert!(host.rejoin.remaining() > 9_990, "{span:?} {loss:?}");
             // The network returns at many moments of the rejoin's cycle.
             for outage in (0..40).map(|round| Duration::from_secs(7 * round)) {
-                host.assert_finds(&PEERS, [outage, 5 * MINUTE], |_, _| {});
+                host.assert_finds(&PEERS, [outage, 2 * MINUTE], |_, _| {});
             }
         }
     }
@@ -221,12 +208,7 @@ fn peers_are_not_delayed_for_long_by_the_nodes_that_were_lost_with_them() {
         while !PEERS.iter().all(|peer| first.iter().any(|name| name == peer)) {
             first.push(host.dial().0);
         }
-        if matches!(loss, Loss::AloneAtFirstFailure) {
-            // The nodes that fail after the call are due a second later, and so take turns with the workers at once.
-            assert!(host.time <= before.time + 15 * MINUTE, "{first:?}");
-        } else {
-            assert!(first.iter().all(|name| !name.starts_with("worker")), "{loss:?}: {first:?}");
-        }
+        assert!(first.iter().all(|name| !name.starts_with("worker")), "{loss:?}: {first:?}");
         host.assert_finds(&PEERS, [DAY, 15 * MINUTE], |_, _| {});
     }
 }
@@ -242,7 +224,6 @@ fn peers_are_not_delayed_for_long_by_nodes_that_outlive_them_on_this_side_of_a_p
             host.record(name, false);
             host.time += 60 * MINUTE;
         }
-        host.alone();
         host.assert_finds(&PEERS, [60 * MINUTE, limit], |_, _| {});
         host.restart();
         host.assert_finds(&PEERS, [60 * MINUTE, limit], |_, _| {});
@@ -268,7 +249,7 @@ fn the_first_peer_after_a_long_outage_does_not_end_the_search_for_the_other() {
         for restarts in [false, true] {
             let mut host = Host::new(Policy::default(), 0);
             host.lose_network(loss, &[]);
-            host.time += 30 * DAY;
+            host.time += 90 * DAY;
             if restarts {
                 host.restart();
             }
@@ -280,14 +261,14 @@ fn the_first_peer_after_a_long_outage_does_not_end_the_search_for_the_other() {
 
 #[test]
 fn the_oldest_failed_node_is_reached_if_it_is_the_only_survivor() {
-    for (loss, repeats_alone) in LOSSES.into_iter().flat_map(|loss| [(loss, false), (loss, true)]) {
-        let mut host = Host::new(Policy::default(), 1);
+    for (loss, flaps) in LOSSES.into_iter().flat_map(|loss| [(loss, false), (loss, true)]) {
+        let mut host = Host::new(policy(|it| it.failed_retention = 3 * DAY), 1);
         host.churn(300, DAY);
         host.lose_network(loss, &[]);
         // The outage is longer than the retention, which must not remove a node meanwhile.
         host.assert_finds(&["worker-0"], [4 * DAY, 300 * 6 * TIMEOUT], |host, _| {
-            if repeats_alone && host.time.as_secs() % 100 < 10 {
-                host.alone();
+            if flaps && host.time.as_secs() % 100 < 10 {
+                host.flap();
             }
         });
     }
@@ -304,13 +285,12 @@ fn failures_in_the_file_expire_when_the_host_has_had_a_peer_for_the_retention() 
     host.record(PEERS[0], true);
     assert_eq!(host.rejoin.remaining(), 301);
     // The time without a peer between these periods does not count.
-    for (with_peer, remaining) in [(2 * DAY, 302), (DAY, 302), (Duration::from_secs(1), 2)] {
+    for (with_peer, remaining) in [(20 * DAY, 302), (10 * DAY, 302), (Duration::from_secs(1), 2)] {
         host.record(PEERS[0], true);
         host.time += with_peer;
         host.record(PEERS[0], false);
-        host.alone();
         assert_eq!(host.rejoin.remaining(), remaining, "after {with_peer:?} more");
-        host.time += 4 * DAY;
+        host.time += 40 * DAY;
     }
 }
 
@@ -318,9 +298,9 @@ fn failures_in_the_file_expire_when_the_host_has_had_a_peer_for_the_retention() 
 fn a_node_that_returns_after_its_retention_is_a_member_like_any_other() {
     let mut host = Host::new(Policy::default(), 0);
     host.record(PEERS[1], false);
-    host.time += 4 * DAY;
+    host.time += 40 * DAY;
     host.record(PEERS[1], true);
-    host.lose_network(Loss::Alone, &[]);
+    host.lose_network(Loss::Failures, &[]);
     assert_eq!(host.rejoin.remaining(), 2);
 }
 
@@ -355,7 +335,7 @@ fn periods() -> impl Strategy<Value = Period> {
 }
 
 /// Checks the order, the limits and the time to come back in one period.
-fn check_period(host: &mut Host, period: &Period, repeats_alone: bool) {
+fn check_period(host: &mut Host, period: &Period, flaps: bool) {
     let Policy { failed_retention, max_failed, .. } = *host.engine.policy();
     host.churn(period.workers, period.churn);
     host.time += period.quiet;
@@ -380,8 +360,8 @@ fn check_period(host: &mut Host, period: &Period, repeats_alone: bool) {
         since_seed = if name.is_empty() { 0 } else { since_seed + 1 };
         // Its back-off of at most 30 s, and one contact that begins just before it is due.
         assert!(host.seeds == 0 || since_seed <= 4, "the seeds have lost their turn");
-        if repeats_alone && host.time.as_secs() % 3600 < 10 {
-            host.alone();
+        if flaps && host.time.as_secs() % 3600 < 10 {
+            host.flap();
         }
     });
     host.isolated = host.time.saturating_sub(lost_at);
@@ -399,11 +379,11 @@ proptest! {
         policy in policies(),
         seeds in 0..3_usize,
         periods in proptest::collection::vec(periods(), 1..4),
-        repeats_alone in any::<bool>(),
+        flaps in any::<bool>(),
     ) {
         let mut host = Host::new(policy, seeds);
         for period in &periods {
-            check_period(&mut host, period, repeats_alone);
+            check_period(&mut host, period, flaps);
         }
     }
 }

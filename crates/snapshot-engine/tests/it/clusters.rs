@@ -18,7 +18,7 @@ use proptest::sample::select;
 use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
 use snapshot_engine::Policy;
 
-use self::Step::{CutOffAll, Heal, Move, Partition, Pause, Restart, Start, Stop, Workers};
+use self::Step::{CutOffAll, Guests, Heal, Move, Partition, Pause, Restart, Start, Stop, Workers};
 use self::network::Network;
 use self::promises::Limit;
 
@@ -59,6 +59,8 @@ struct Settings {
     reports_own_join: bool,
     /// Whether the library knows the agent's name. If not, the guide's promises need `reports_own_join`.
     has_identity: bool,
+    /// Whether the agents use the `#@seen` lines. If not, they dial the alive nodes of their files in random order.
+    has_order: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -77,6 +79,8 @@ enum Step {
     Workers(usize),
     /// This many nodes join each cluster. They go while its agents are off, so no event reports that.
     Guests(usize),
+    /// Like guests, but these are the nodes of the pool with this number, which can join in many runs.
+    Pool(usize, usize),
     Pause(Duration),
     /// All contacts are made for at most this long, until the agents that can reach each other are together.
     Search(Duration),
@@ -100,6 +104,7 @@ impl Default for Settings {
             contacts: 1,
             reports_own_join: true,
             has_identity: true,
+            has_order: true,
         }
     }
 }
@@ -121,13 +126,13 @@ fn check_reunion(settings: Settings, steps: &[Step]) {
     assert!(network.reunite(MINUTE).is_some(), "the agents stay apart");
 }
 
-/// Checks that this limit keeps the agents apart, and that they reunite after a restart if they have seeds.
+/// Checks that this limit keeps the agents apart, and that they reunite if they have seeds.
 #[track_caller]
 fn check_limit(settings: Settings, steps: &[Step], limit: Limit) {
     let mut network = network_after(settings, steps);
     assert_eq!(network.reunite(PATIENCE), None);
     assert_eq!(network.limits(), Ok(BTreeSet::from([limit])));
-    check_reunion(Settings { seeds: 1, ..settings }, &[steps, &[Restart(ALL)]].concat());
+    check_reunion(Settings { seeds: 1, ..settings }, steps);
 }
 
 #[test]
@@ -177,16 +182,24 @@ fn an_agent_at_the_address_of_a_dead_node_finds_its_cluster_after_two_days_alone
 }
 
 #[test]
-fn each_limit_of_the_guide_can_keep_racks_apart_until_they_restart_with_seeds() {
-    let (usual, split) = (Settings::default(), Partition(RACKS[0]));
-    check_limit(usual, &[split, Pause(5 * MINUTE)], Limit::MetInThisRun);
-    let restarted = |then: &[Step]| [&[split, Pause(MINUTE), Restart(ALL)], then].concat();
-    check_limit(usual, &restarted(&[Pause(25 * HOUR)]), Limit::GivenUp);
-    let short = Settings { retention: HOUR, ..usual };
-    check_limit(short, &restarted(&[Pause(2 * HOUR)]), Limit::Retention);
-    check_limit(Settings { max_failed: 0, ..usual }, &restarted(&[]), Limit::MaxFailed);
-    let twice = [Stop(ALL), Pause(4 * DAY), Start(ALL), Pause(MINUTE), Restart(ALL)];
-    check_limit(usual, &restarted(&twice), Limit::ForgottenByFile);
+fn racks_reunite_after_a_partition_of_four_weeks_with_and_without_restarts() {
+    let (split, weeks) = ([Partition(RACKS[0]), Pause(5 * MINUTE)], Pause(14 * DAY));
+    for then in [&[][..], &[weeks, weeks], &[weeks, Restart(ALL), weeks, Restart(ALL), Pause(HOUR)]]
+    {
+        check_reunion(Settings::default(), &[&split, then].concat());
+    }
+}
+
+#[test]
+fn each_limit_of_the_guide_can_keep_racks_apart_unless_they_have_seeds() {
+    let usual = Settings::default();
+    let split = |then: &[Step]| [&[Partition(RACKS[0]), Pause(MINUTE)], then].concat();
+    check_limit(usual, &split(&[Pause(31 * DAY)]), Limit::Retention);
+    check_limit(Settings { max_failed: 0, ..usual }, &split(&[]), Limit::MaxFailed);
+    // A file drops old nodes when a peer joins, but not in the first hour after it has met one.
+    let later = [Pause(2 * HOUR), Guests(1), Restart(ALL)];
+    let steps = [&[Stop(ALL), Pause(31 * DAY), Start(ALL)], &later[..]].concat();
+    check_limit(usual, &split(&steps), Limit::ForgottenByFile);
     check_limit(Settings { agents: 2, ..usual }, &[Move(ALL)], Limit::Moved);
 }
 
@@ -206,6 +219,7 @@ fn settings() -> impl Strategy<Value = Settings> {
                 contacts,
                 reports_own_join,
                 has_identity,
+                has_order: true,
             }
         },
     )
@@ -247,5 +261,5 @@ fn agents_become_one_cluster_unless_a_limit_of_the_guide_applies() {
     });
     result.unwrap_or_else(|error| panic!("{error}"));
     // Histories that end at a limit prove little, so they must be few.
-    assert!(apart.get() < cases / 4, "{} of {cases} histories end apart", apart.get());
+    assert!(apart.get() < cases / 10, "{} of {cases} histories end apart", apart.get());
 }

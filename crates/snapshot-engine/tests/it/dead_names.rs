@@ -41,8 +41,8 @@ impl Host {
                     counts[usize::from(is_peer)] += 1;
                     self.rejoin.handle_result(self.now, attempt, old_answers && !is_peer);
                 }
-                Next::Wait(at) => self.now = at.unwrap(),
-                Next::Done => self.now = end,
+                Next::Wait(at) => self.now = at.unwrap_or(end),
+                Next::Done => unreachable!(),
             }
         }
         counts
@@ -73,8 +73,10 @@ fn a_dead_name_at_the_address_of_a_member_rests_until_the_host_is_alone() {
         let mut host = Host::named();
         host.handle(Event::MemberJoin(member("peer", PEER)));
         host.handle(Event::MemberJoin(member(name, OLD)));
-        assert_eq!(host.day(answers)[0], if answers { 1 } else { 2 }, "{name}");
-        host.rejoin.handle_alone(host.now);
+        assert_eq!(host.day(answers)[0], 1, "{name}");
+        for (name, addr) in [("peer", PEER), ("new", OLD)] {
+            host.handle(Event::MemberFailed(member(name, addr)));
+        }
         assert!(host.day(answers)[0] > 0);
     }
 }

@@ -6,8 +6,8 @@ use crate::common::driver::{Driver, Mark, START, lines, member, without_seals};
 use crate::common::{decode, model_of, policy, sealed};
 use proptest::prelude::*;
 use snapshot_engine::{
-    Coordinate, Dropped, Event, Identity, InvalidEvent, InvalidMember, LamportTime, LogFile,
-    Member, Mode, Policy,
+    Coordinate, Dropped, Engine, Event, Identity, InvalidEvent, InvalidMember, LamportTime,
+    LogFile, LogStart, Member, Mode, Policy,
 };
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -296,15 +296,24 @@ fn with_failed(ages: &[u64]) -> Vec<u8> {
     sealed(failed.collect::<String>().as_bytes())
 }
 
-/// Checks the lines that the events add to a log with failed nodes of these ages in hours.
+/// Checks the lines that the events add to a log with failed nodes of these ages in hours. The ages count an hour later, at
+/// which the joins are repeated.
 fn check_retention(identity: Identity, ages: &[u64], events: &[Event<'_>], expect: &[&str]) {
     let policy = policy(|policy| {
         policy.identity = identity;
         policy.failed_retention = 72 * HOUR;
     });
-    let mut driver = Driver::open(&policy, &with_failed(ages)).without_ledger();
+    let ages: Vec<_> = ages.iter().map(|age| age - 1).collect();
+    let mut driver = Driver::open(&policy, &with_failed(&ages)).without_ledger();
     assert_eq!(driver.engine.state().failed_len(), ages.len(), "opening a log drops no nodes");
     for event in events {
+        driver.record(*event);
+    }
+    driver.advance(HOUR);
+    assert!(!lines(&driver.written(LogFile::Log, Mark::default())).contains("not-alive"));
+    for event in
+        events.iter().filter(|it| matches!(it, Event::MemberJoin(_) | Event::MemberUpdate(_)))
+    {
         driver.record(*event);
     }
     driver.advance(policy.flush_interval);
@@ -408,4 +417,27 @@ fn an_event_that_changes_nothing_has_the_position_of_the_last_one() {
     assert_eq!(driver.record(Event::Leave), left);
     assert_eq!(driver.join("b", "1.1.1.1:1").dropped(), Some(Dropped::Left));
     assert_eq!(model_of(driver.engine.state()).alive.len(), 0);
+}
+
+#[test]
+fn the_members_are_the_nodes_that_have_joined_in_this_run() {
+    let file: String = (0..6000).map(|n| format!("alive: node-{n} h:1\n")).collect();
+    let policy = policy(|_| {});
+    let mut driver = Driver::open(&policy, &sealed(file.as_bytes())).without_ledger();
+    // Some get a longer address, and most others go, so that the members move in memory.
+    for n in 0..6000 {
+        let name = format!("node-{n}");
+        _ = match n % 10 {
+            0 => driver.join(&name, "h:1"),
+            1 => driver.join(&name, "a-much-longer-address.example:1"),
+            2 => continue,
+            _ => driver.record(Event::MemberLeave(member(&name, "h:1"))),
+        };
+    }
+    let last_digits: Vec<_> =
+        driver.engine.members().map(|it| it.name().as_bytes().last().copied()).collect();
+    assert_eq!(last_digits.len(), 1200);
+    assert!(last_digits.iter().all(|digit| matches!(digit, Some(b'0' | b'1'))));
+    let mut next_run = Engine::new(policy, driver.engine.state().clone(), LogStart::Disabled);
+    assert_eq!((next_run.state().len(), next_run.members().count()), (1800, 0));
 }

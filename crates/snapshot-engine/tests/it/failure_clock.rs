@@ -63,8 +63,8 @@ fn steps_of_the_wall_clock_neither_drop_failed_nodes_nor_keep_them_for_longer() 
 fn the_age_in_the_file_counts_unless_a_clock_was_wrong() {
     let check = |failed_at: u64, wall: UnixMillis, hours: u32| {
         let mut driver = open(&three_days(), &[failed_at], wall);
+        assert_eq!(kept(&mut driver), ["old0"], "{failed_at} at {wall:?}");
         if hours > 0 {
-            assert_eq!(kept(&mut driver), ["old0"], "{failed_at} at {wall:?}");
             // The clock is set after the start.
             driver.now.wall = START;
             driver.advance((hours - 1) * HOUR);
@@ -80,6 +80,33 @@ fn the_age_in_the_file_counts_unless_a_clock_was_wrong() {
     check(START.0 - HOUR_MS, UNSET, 72);
     check(START.0 - HOUR_MS, FAR_FUTURE, 72);
     check(FAR_FUTURE.0, START, 72);
+}
+
+#[test]
+fn a_wrong_date_at_the_start_drops_no_node_if_it_is_corrected_within_an_hour() {
+    for days in [4, 40, 300] {
+        let wrong = UnixMillis(START.0 + days * 24 * HOUR_MS);
+        let mut driver = open(&three_days(), &[START.0 - HOUR_MS], wrong);
+        assert_eq!(kept(&mut driver), ["old0"]);
+        driver.advance(HOUR / 2);
+        assert_eq!(kept(&mut driver), ["old0"]);
+        driver.now.wall = START;
+        driver.advance(70 * HOUR);
+        assert_eq!(kept(&mut driver), ["old0"], "{days} days ahead");
+    }
+}
+
+#[test]
+fn a_close_drops_all_expired_nodes_unless_the_run_was_short_or_had_no_peer() {
+    for (has_peer, time, expect) in [(true, 2 * HOUR, 0), (true, HOUR / 2, 9), (false, 2 * HOUR, 9)]
+    {
+        let mut driver = open(&three_days(), &[START.0 - 100 * HOUR_MS; 9], START);
+        driver.join(if has_peer { "you" } else { "me" }, "2.2.2.2:2");
+        driver.advance(time);
+        driver.engine.handle_close();
+        driver.assert_settled();
+        assert_eq!(driver.reopened().failed_len(), expect, "{has_peer} {time:?}");
+    }
 }
 
 #[test]

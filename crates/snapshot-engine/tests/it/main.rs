@@ -24,6 +24,7 @@ mod flush;
 mod latency;
 mod life;
 mod missing;
+mod pace;
 mod padded_names;
 mod ports;
 mod rejoin;

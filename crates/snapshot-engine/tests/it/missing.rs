@@ -1,4 +1,4 @@
-//! Nodes that went while the host was off fail after `Policy::fail_missing_after`, in the file and in the rejoin.
+//! Nodes that went while the host was off fail after `Policy::fail_missing_after`.
 
 mod histories;
 mod nights;
@@ -7,8 +7,8 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use snapshot_engine::{
-    Durability, Engine, Event, Identity, Instant, LogStart, Membership, Mode, Next, Now, Outcome,
-    Policy, Rejoin,
+    Durability, Engine, Event, Identity, Instant, LogStart, Mode, Next, Now, Outcome, Policy,
+    Rejoin,
 };
 
 use crate::common::disk::Call;
@@ -176,60 +176,13 @@ fn polling_is_enough_without_a_disk() {
 }
 
 #[test]
-fn a_rejoin_fails_many_nodes_in_slices_and_spares_those_that_join() {
-    const NODES: usize = 5000;
-    let policy = with_rule(|it| it.max_failed = 0);
-    let mut driver = Driver::open(&policy, &file_with(NODES));
+fn a_rejoin_still_dials_a_node_that_the_file_has_dropped_as_missing() {
+    let mut driver =
+        Driver::open(&with_rule(|it| it.max_failed = 0), &file_with(3)).without_ledger();
     let mut rejoin = driver.engine.rejoin(driver.now, 7);
+    driver.join("peer", "10.0.0.2:7946");
     join(&mut rejoin, driver.now.instant, "peer");
-    let (now, mut polls) = (Instant(AFTER), 0);
-    loop {
-        let before = rejoin.remaining();
-        let is_done = rejoin.poll(now) == Next::Done;
-        assert!(before - rejoin.remaining() <= 256);
-        if is_done {
-            break;
-        }
-        assert!(rejoin.poll_timeout().is_some_and(|at| at <= now));
-        join(&mut rejoin, now, &format!("node-{polls}"));
-        polls += 1;
-        assert!(polls < 40);
-    }
-    rejoin.handle_alone(now);
-    assert_eq!(rejoin.remaining(), polls + 1, "only the members were not forgotten");
-}
-
-#[test]
-fn a_rejoin_that_is_created_late_fails_only_the_nodes_that_are_still_missing() {
-    let policy = with_rule(|it| it.max_failed = 0);
-    let mut driver = Driver::open(&policy, &file_with(3)).without_ledger();
-    driver.join("node-0", ADDR);
-    driver.advance(AFTER / 2);
-    let mut rejoin = driver.engine.rejoin(driver.now, 7);
-    join(&mut rejoin, driver.now.instant, "peer");
-    assert_eq!(rejoin.remaining(), 3);
-    assert!(matches!(rejoin.poll(Instant(AFTER)), Next::Try { name: b"node-0", .. }));
-    assert_eq!(rejoin.remaining(), 1);
-}
-
-#[test]
-fn a_rejoin_also_fails_the_nodes_that_it_has_given_up() {
-    let day = Duration::from_secs(24 * 3600);
-    let policy = with_rule(|it| (it.fail_missing_after, it.max_failed) = (Some(2 * day), 0));
-    let mut driver = Driver::open(&policy, &file_with(1));
-    let mut rejoin = driver.engine.rejoin(driver.now, 7);
-    join(&mut rejoin, Instant::default(), "peer");
-    for now in [Instant::default(), Instant(day)] {
-        let Next::Try { attempt, .. } = rejoin.poll(now) else { panic!("no attempt") };
-        rejoin.handle_result(now, attempt, false);
-    }
-    assert_eq!(rejoin.poll(Instant(day)), Next::Wait(Some(Instant(2 * day))));
-    let mut left = rejoin.clone();
-    left.cancel();
-    assert_eq!(left.poll_timeout(), None);
-
-    assert_eq!(rejoin.poll(Instant(2 * day)), Next::Done);
-    rejoin.handle_member(Instant(2 * day), b"peer", Membership::Gone);
-    rejoin.handle_alone(Instant(2 * day));
-    assert_eq!(rejoin.remaining(), 0);
+    driver.advance(2 * AFTER);
+    assert!(matches!(rejoin.poll(driver.now.instant), Next::Try { .. }));
+    assert_eq!((alive(&mut driver), rejoin.remaining()), (2, 3));
 }

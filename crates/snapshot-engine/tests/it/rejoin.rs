@@ -278,48 +278,31 @@ fn attempts_are_limited_and_back_off() {
 }
 
 #[test]
-fn a_success_slows_the_attempts_and_does_not_end_them() {
+fn a_peer_slows_the_attempts_and_does_not_end_them() {
     let now = Instant::default();
-    let mut rejoin = rejoin(&[1, 2], 3, now);
+    let mut rejoin = rejoin(&[1, 2], 3, now).with_owner(b"own");
     let tried = try_all(&mut rejoin, now);
-    rejoin.handle_result(now, tried[0].0, true);
+    rejoin.handle_member(now, tried[0].1.as_bytes(), Membership::Alive);
     rejoin.handle_result(now, tried[1].0, false);
     let Next::Wait(Some(at)) = rejoin.poll(now) else { panic!() };
     assert!(at.0 >= Duration::from_secs(15), "once connected, retry slowly: {at:?}");
-    rejoin.handle_member(now, tried[0].1.as_bytes(), Membership::Alive);
     assert_eq!(rejoin.remaining(), 1);
     assert_eq!(try_all(&mut rejoin, Instant(Duration::from_secs(31))).len(), 1);
 }
 
 #[test]
-fn rejoining_ends_when_no_node_is_missing_and_restarts_when_isolated() {
-    let mut now = Instant::default();
-    let mut rejoin = rejoin(&[1, 2, 3], 3, now);
+fn a_node_is_dialled_for_days_unless_it_is_a_member_or_has_left() {
+    let now = Instant::default();
+    let mut rejoin = rejoin(&[1, 2, 3], 3, now).with_owner(b"own");
     rejoin.handle_member(now, b"n1", Membership::Alive);
     rejoin.handle_member(now, b"n2", Membership::Gone);
-    rejoin.handle_member(now, b"stranger", Membership::Alive);
-    let mut tries = 0;
-    while let Some(at) = match rejoin.poll(now) {
-        Next::Try { attempt, name, .. } => {
-            assert_eq!(name, b"n3");
-            tries += 1;
-            rejoin.handle_result(now, attempt, false);
-            Some(now)
-        }
-        Next::Wait(at) => at,
-        Next::Done => None,
-    } {
-        now = at;
-    }
-    assert!(now.0 >= Duration::from_secs(24 * 3600) && tries > 2000, "{tries} tries, {now:?}");
-    rejoin.handle_member(now, b"n1", Membership::Failed);
-    assert_eq!(rejoin.remaining(), 1, "a member that failed is tried again");
-    rejoin.handle_alone(now);
-    let again: BTreeSet<_> = try_all(&mut rejoin, Instant(now.0 + Duration::from_secs(1)))
-        .into_iter()
-        .map(|(_, name)| name)
-        .collect();
-    assert_eq!(again, ["n1".to_owned(), "n3".to_owned()].into(), "the one that left stays out");
+    let new = Member::of("new", "new:1").unwrap();
+    rejoin.handle_event(now, &Event::MemberJoin(new));
+    rejoin.handle_event(now, &Event::MemberFailed(new));
+    let tried = tried_within(&mut rejoin, 3 * 24 * 3600, "");
+    let last: BTreeSet<_> = tried.iter().rev().take(9).map(String::as_str).collect();
+    assert_eq!(last, ["10.0.0.3:7946", "new:1"].into());
+    assert!(tried.len() > 3 * 24 * 2 * 120, "{}", tried.len());
 }
 
 #[test]
@@ -342,8 +325,8 @@ fn a_cancelled_rejoin_stays_done() {
     let tried = try_all(&mut rejoin, now);
     rejoin.cancel();
     rejoin.handle_result(now, tried[0].0, false);
-    rejoin.handle_alone(now);
-    assert_eq!(rejoin.poll(Instant(HOUR)), Next::Done);
+    rejoin.handle_member(now, b"n1", Membership::Failed);
+    assert_eq!((rejoin.poll_timeout(), rejoin.poll(Instant(HOUR))), (None, Next::Done));
 }
 
 #[test]
@@ -353,7 +336,7 @@ fn late_results_change_nothing() {
     let tried = try_all(&mut rejoin, now);
     rejoin.handle_member(now, b"n1", Membership::Alive);
     rejoin.handle_result(now, tried[0].0, false);
-    assert_eq!(rejoin.poll(Instant(HOUR)), Next::Done);
+    assert_eq!(rejoin.poll(Instant(HOUR)), Next::Wait(None));
 }
 
 /// Runs for `seconds`, in which only the address `up` answers. Returns the addresses that were tried.
@@ -399,22 +382,27 @@ fn only_another_member_ends_the_fast_retries() {
 }
 
 #[test]
-fn a_seed_is_tried_until_it_has_answered_and_another_node_is_a_member() {
+fn a_seed_is_dialled_unless_a_member_has_its_address() {
     let now = Instant::default();
     let mut rejoin = rejoin(&[0], 3, now).with_owner(b"n0");
-    for seed in ["own:1", "other:1", "own:1"] {
+    for seed in ["own:1", "other:1", "", "own:1"] {
         rejoin.add_seed(seed.as_bytes());
     }
     assert_eq!(rejoin.remaining(), 0, "seeds are not counted");
     let tried = tried_within(&mut rejoin.clone(), 14, "own:1");
     assert_eq!(tried[..2], ["own:1", "other:1"]);
     assert!(tried.iter().filter(|addr| *addr == "other:1").count() >= 4, "{tried:?}");
-    assert_eq!(tried_within(&mut rejoin, 0, "own:1").len(), 2);
-    rejoin.handle_member(now, b"other", Membership::Alive);
-    assert_eq!(tried_within(&mut rejoin, 3600, "other:1"), ["other:1"]);
-    assert_eq!(rejoin.poll(now), Next::Done);
-    rejoin.handle_alone(now);
-    assert_eq!(tried_within(&mut rejoin, 0, ""), ["own:1", "other:1"]);
+    let [own, other, third] = [("n0", "own:1"), ("other", "other:1"), ("third", "third:1")]
+        .map(|(name, addr)| Member::of(name, addr).unwrap());
+    for member in [own, other, third] {
+        rejoin.handle_event(now, &Event::MemberJoin(member));
+    }
+    assert_eq!(rejoin.poll(now), Next::Wait(None));
+    for (gone, expect) in [(other, &["other:1"][..]), (third, &["other:1", "own:1"])] {
+        rejoin.handle_event(now, &Event::MemberLeave(gone));
+        let tried: BTreeSet<_> = tried_within(&mut rejoin.clone(), 1, "").into_iter().collect();
+        assert_eq!(Vec::from_iter(tried), expect);
+    }
 }
 
 #[test]
@@ -425,8 +413,9 @@ fn a_newcomer_takes_the_place_of_one_that_has_left() {
     for name in (0..100).map(name) {
         let member = Member::of(&name, "h:1").unwrap();
         rejoin.handle_event(now, &Event::MemberJoin(member));
-        rejoin.handle_alone(now);
-        attempts.extend(try_all(&mut rejoin, now).into_iter().map(|(attempt, _)| attempt));
+        rejoin.handle_event(now, &Event::MemberFailed(member));
+        attempts
+            .extend(try_all(&mut rejoin, Instant(HOUR)).into_iter().map(|(attempt, _)| attempt));
         rejoin.handle_event(now, &Event::MemberLeave(member));
     }
     assert_eq!(attempts, [attempts[0]; 100]);
@@ -537,16 +526,17 @@ proptest! {
     }
 
     #[test]
-    fn a_node_is_dialled_at_the_address_that_the_snapshot_has(
+    fn each_node_that_is_no_member_is_dialled_at_the_address_that_the_snapshot_has(
         candidates in 0..4_usize,
         events in vec((0..6_usize, 0..4_usize, 1..4_u16), 0..24),
     ) {
         let (policy, now) = (Policy::default(), Now::default());
-        let mut engine = Engine::new(policy.clone(), State::new(&policy, 1), LogStart::Disabled);
+        let mut state = State::new(&policy, 1);
         for node in 0..candidates {
-            engine.handle_event(now, Event::MemberJoin(Member::of(&name(node), "old:1").unwrap()));
+            state.apply(&Record::parse(format!("alive: n{node} old:1").as_bytes()).unwrap());
         }
-        let mut rejoin = Rejoin::new(engine.rejoin_candidates(1), 1, now.instant);
+        let mut engine = Engine::new(policy, state, LogStart::Disabled);
+        let (mut rejoin, mut members) = (engine.rejoin(now, 1), BTreeSet::new());
         for (kind, node, port) in events {
             let (name, addr) = (name(node), format!("new:{port}"));
             let member = Member::of(&name, &addr).unwrap();
@@ -558,18 +548,21 @@ proptest! {
                 Event::MemberReap,
             ];
             let Some(event) = kinds.get(kind) else {
-                rejoin.handle_alone(now.instant);
+                // One that is created late must know all that the first one knows.
+                rejoin = engine.rejoin(now, 1);
                 continue;
             };
+            _ = if kind < 2 { members.insert(name.clone()) } else { members.remove(&name) };
             engine.handle_event(now, event(member));
             rejoin.handle_event(now.instant, &event(member));
         }
-        rejoin.handle_alone(now.instant);
         let mut dialled = BTreeSet::new();
-        while let Next::Try { name, addr, .. } = rejoin.poll(Instant(HOUR)) {
+        while let Next::Try { attempt, name, addr } = rejoin.poll(Instant(HOUR / 60)) {
             dialled.insert((name.to_vec(), addr.to_vec()));
+            rejoin.handle_result(Instant(HOUR / 60), attempt, false);
         }
         let owned = |it: Candidate<'_>| (it.name.as_bytes().to_vec(), it.addr.as_bytes().to_vec());
-        prop_assert_eq!(dialled, engine.rejoin_candidates(1).map(owned).collect());
+        let missing = engine.rejoin_candidates(1).map(owned).filter(|it| !members.contains(&it.0));
+        prop_assert_eq!(dialled, missing.collect());
     }
 }

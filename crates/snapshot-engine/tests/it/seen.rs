@@ -1,14 +1,15 @@
 //! The order of contacts, which `#@seen` lines carry from one run to the next.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use snapshot_engine::{Identity, Mode, Next, Policy, Verdict};
+use snapshot_engine::{Engine, Identity, Instant, Mode, Next, Now, Policy, Verdict};
 
 use crate::common::disk::Call;
 use crate::common::driver::{Driver, START, lines, member};
-use crate::common::{decode, document, policy, sealed};
+use crate::common::{decode, document, policy, sealed, without_order};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -61,6 +62,11 @@ fn contacts(file: &[u8], count: usize) -> Vec<String> {
     (0..count).map(|_| next()).collect()
 }
 
+/// Returns every third contact, which is the turn of the nodes that were seen.
+fn ranked_contacts(file: &[u8], count: usize) -> Vec<String> {
+    contacts(file, 3 * count).into_iter().skip(2).step_by(3).collect()
+}
+
 #[test]
 fn the_order_survives_restarts_rewrites_and_edits() {
     let mut driver = run(&named(), &file_with(20_000), [1234, 20_000]);
@@ -71,9 +77,9 @@ fn the_order_survives_restarts_rewrites_and_edits() {
     let alone = file_of(&run(&named(), &appended, []));
     let edited = document(&appended, Mode::Hardened, &named()).0.batches(START).flatten().collect();
     for file in [appended, file_of(&driver), alone, edited] {
-        assert_eq!(contacts(&file, 2), ["node-1234", "node-20000"]);
+        assert_eq!(ranked_contacts(&file, 2), ["node-1234", "node-20000"]);
         let mut engine = Driver::open(&named(), &file).engine;
-        assert_eq!(engine.rejoin_candidates(7).next().unwrap().name.as_bytes(), b"node-1234");
+        assert_eq!(engine.rejoin_candidates(7).nth(2).unwrap().name.as_bytes(), b"node-1234");
         assert_eq!(decode(&file, Mode::Hardened, false).1.verdict(), Verdict::Clean);
         assert_eq!(decode(&file, Mode::Serf, false).0.len(), 20_001);
     }
@@ -85,7 +91,7 @@ fn a_close_stores_the_order() {
     driver.join("node-123", &addr(123));
     driver.engine.handle_close();
     driver.assert_settled();
-    assert_eq!(contacts(&file_of(&driver), 1), ["node-123"]);
+    assert_eq!(ranked_contacts(&file_of(&driver), 1), ["node-123"]);
 }
 
 proptest! {
@@ -93,24 +99,24 @@ proptest! {
 
     /// Numbers from 300 on are not in the file.
     #[test]
-    fn a_node_that_was_only_seen_is_contacted_first(node in 0_usize..400) {
+    fn a_node_that_was_only_seen_is_among_the_first_three_contacts(node in 0_usize..400) {
         let mut driver = Driver::open(&named(), &file_with(300)).without_ledger();
         let name = format!("node-{node}");
         driver.engine.handle_seen(driver.now, member(&name, "h:1").name());
         driver.advance(2 * MINUTE);
         prop_assert_eq!(driver.engine.state().len(), 300);
-        prop_assert_eq!(contacts(&file_of(&driver), 1) == [name], node < 300);
+        prop_assert_eq!(contacts(&file_of(&driver), 3).contains(&name), node < 300);
     }
 }
 
 #[test]
-fn peers_that_live_for_two_runs_are_found_at_once() {
+fn peers_that_live_for_two_runs_are_found_within_a_minute() {
     let mut file = file_with(20);
     for day in 1..30 {
         file = file_of(&run(&named(), &file, day * 10..day * 10 + 20));
     }
     let is_live = |name: &String| (300..310).any(|n| *name == format!("node-{n}"));
-    assert!(contacts(&file, 2).iter().any(is_live));
+    assert!(ranked_contacts(&file, 2).iter().any(is_live));
 }
 
 #[test]
@@ -140,7 +146,8 @@ fn a_host_that_never_records_a_known_node_loses_at_most_four_contacts() {
     }
     let mut round = contacts(&file, 100);
     let is_newest = |name: &String| (90..100).any(|n| *name == format!("node-{n}"));
-    assert!(round[..4].iter().all(is_newest) && !round[4..10].iter().all(is_newest));
+    let thirds: Vec<_> = round.iter().skip(2).step_by(3).map(is_newest).collect();
+    assert!(thirds[..4] == [true; 4] && thirds[4..8] != [true; 4], "{round:?}");
     round.sort();
     round.dedup();
     assert_eq!(round.len(), 100, "no node is dialled twice before all others");
@@ -153,7 +160,7 @@ fn a_hostile_name_ranks_no_other_node() {
     let mut driver = Driver::open(&named(), &file).without_ledger();
     driver.join(hostile, "h:1");
     driver.advance(MINUTE);
-    let first = contacts(&file_of(&driver), 3);
+    let first = ranked_contacts(&file_of(&driver), 3);
     assert!(first[0] == hostile && !first.contains(&"node-5".into()), "{first:?}");
 }
 
@@ -163,6 +170,74 @@ fn only_a_sealed_line_counts_and_any_number_is_harmless() {
     let unsealed = [file_with(500), line.clone().into_bytes()].concat();
     assert_eq!(contacts(&unsealed, 3), contacts(&file_with(500), 3));
     let file = [file_with(500), sealed(line.as_bytes())].concat();
-    assert_eq!(contacts(&file, 1), ["node-5"]);
-    assert_eq!(contacts(&file_of(&run(&named(), &file, [6])), 2), ["node-5", "node-6"]);
+    assert_eq!(ranked_contacts(&file, 1), ["node-5"]);
+    assert_eq!(ranked_contacts(&file_of(&run(&named(), &file, [6])), 2), ["node-5", "node-6"]);
+}
+
+/// Some nodes, the runs in which they are members, and whether they are still running after the last one.
+type Pool = (usize, std::ops::Range<usize>, bool);
+
+const RUNS: usize = 5;
+
+/// Returns the engine after all runs. The nodes of pool 2 are `node-2000` and so on.
+fn after_pools(pools: &[Pool]) -> Engine {
+    let mut file = file_with(0);
+    for at in 0..RUNS {
+        let present = pools.iter().zip(0..).filter(|((_, runs, _), _)| runs.contains(&at));
+        let nodes = present.flat_map(|((count, ..), pool)| 1000 * pool..1000 * pool + count);
+        file = file_of(&run(&named(), &file, nodes));
+    }
+    Driver::open(&named(), &file).engine
+}
+
+/// Returns the number of contacts that fail before the first one with a running node.
+fn failed_contacts(engine: &mut Engine, pools: &[Pool], seed: u64) -> usize {
+    let (mut rejoin, mut now) = (engine.rejoin(Now::default(), seed), Instant::default());
+    for count in 0.. {
+        let (attempt, name) = loop {
+            match rejoin.poll(now) {
+                Next::Try { attempt, name, .. } => break (attempt, str::from_utf8(name).unwrap()),
+                Next::Wait(at) => now = at.unwrap(),
+                Next::Done => unreachable!(),
+            }
+        };
+        if pools[name["node-".len()..].parse::<usize>().unwrap() / 1000].2 {
+            return count;
+        }
+        now = now + MINUTE / 6;
+        rejoin.handle_result(now, attempt, false);
+    }
+    unreachable!()
+}
+
+fn pools() -> impl Strategy<Value = Vec<Pool>> {
+    let size = prop_oneof![1..5_usize, 5..40_usize, 40..300_usize];
+    let pool = (size, 0..RUNS, 1..=RUNS, prop::bool::weighted(0.3));
+    let pool = pool.prop_map(|(size, first, runs, is_live)| (size, first..first + runs, is_live));
+    prop::collection::vec(pool, 2..5).prop_filter("none runs", |all| all.iter().any(|it| it.2))
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: test_support::rounds(64), failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// With the same seed, both engines shuffle alike, so the bound holds for each start and not only on average.
+    #[test]
+    fn no_retired_pool_makes_a_start_more_than_half_slower_than_a_random_order(pools in pools()) {
+        let mut engine = after_pools(&pools);
+        let mut random = without_order(&mut engine);
+        for seed in 0..20 {
+            let [ours, random] = [&mut engine, &mut random].map(|it| failed_contacts(it, &pools, seed));
+            prop_assert!(2 * ours <= 3 * random, "{} contacts instead of {}", ours, random);
+        }
+    }
+}
+
+#[test]
+fn every_alive_node_can_be_the_first_candidate() {
+    let mut engine = after_pools(&[(40, 0..RUNS, false), (20, 2..RUNS, true)]);
+    let mut first = |seed| engine.rejoin_candidates(seed).next().unwrap().name.to_string();
+    assert_eq!((0..1000).map(&mut first).collect::<BTreeSet<_>>().len(), 60);
+    let mut all: Vec<_> = engine.rejoin_candidates(7).map(|it| it.name.to_string()).collect();
+    all.sort();
+    assert!(all.len() == 60 && all.is_sorted_by(|a, b| a < b), "{all:?}");
 }

@@ -8,7 +8,7 @@ use snapshot_engine::{Attempt, Event, Identity, Instant, Next, Rejoin, UnixMilli
 use super::promises::Promises;
 use super::{Node, Place, Settings};
 use crate::common::driver::{Driver, START, member};
-use crate::common::policy;
+use crate::common::{policy, without_order};
 
 /// The time after which a contact without an answer fails.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -53,7 +53,12 @@ impl Agent {
             file.map_or_else(|| Driver::missing(&policy), |file| Driver::open(&policy, &file));
         let mut driver = driver.without_ledger();
         driver.now.wall = UnixMillis(START.0 + now.as_secs() * 1000);
-        let mut rejoin = driver.engine.rejoin(driver.now, driver.now.wall.0 + own as u64);
+        let (time, seed) = (driver.now, driver.now.wall.0 + own as u64);
+        let mut rejoin = if settings.has_order {
+            driver.engine.rejoin(time, seed)
+        } else {
+            without_order(&mut driver.engine).rejoin(time, seed)
+        };
         for seed in 0..settings.seeds {
             rejoin.add_seed(address(seed).as_bytes());
         }
@@ -117,10 +122,6 @@ impl Agent {
         let (place, _) = self.members.remove(&node).unwrap();
         self.record(node, place, false);
         self.promises.fail(node);
-        if self.members.is_empty() {
-            self.rejoin.handle_alone(self.driver.now.instant);
-            self.promises.alone();
-        }
     }
 
     pub(super) const fn promises(&self) -> &Promises {

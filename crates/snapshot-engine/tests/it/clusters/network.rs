@@ -17,6 +17,10 @@ const TICK: Duration = Duration::from_secs(5);
 /// contacts in progress took that long, because days have too many contacts.
 const DETAIL: Duration = Duration::from_secs(120);
 
+/// The number of the first node of the first pool, and the numbers that each pool can use.
+const POOLS: Node = 100_000;
+const POOL_SIZE: usize = 1000;
+
 pub(super) struct Network {
     settings: Settings,
     now: Duration,
@@ -72,6 +76,12 @@ impl Network {
             Step::Heal => self.divide(|_| 0),
             Step::Workers(count) => self.churn(count),
             Step::Guests(count) => self.add_guests(count),
+            Step::Pool(number, count) => {
+                let first = POOLS + number * POOL_SIZE;
+                for agent in self.machines.iter_mut().filter_map(|it| it.agent.as_mut()) {
+                    (first..first + count).for_each(|it| agent.join(it, it));
+                }
+            }
             Step::Search(limit) => self.search(limit),
             Step::Pause(time) => self.pause(time),
         }

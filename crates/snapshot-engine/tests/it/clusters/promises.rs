@@ -5,17 +5,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{DAY, Node, Place, Settings};
+use super::{Node, Place, Settings};
 
 /// Why the guide does not promise that an agent contacts a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Limit {
     /// The node is no seed, and has never been a member.
     NeverMet,
-    /// The file did not have the node at the start, and the agent has not been alone since it met the node.
-    MetInThisRun,
-    /// The agent has had a peer for 24 hours without a break, and the node has been missing all that time.
-    GivenUp,
     /// The agent has had a peer for `failed_retention` in this run, after the node had failed.
     Retention,
     /// `max_failed` other nodes have failed since.
@@ -32,8 +28,6 @@ pub(super) struct Promises {
     now: Duration,
     /// For how long the agent has had a peer in this run.
     with_peer: Duration,
-    /// The value of `with_peer` at the last call of `alone`.
-    alone_at: Duration,
     nodes: BTreeMap<Node, Known>,
 }
 
@@ -46,10 +40,6 @@ struct Known {
     failed_at: Option<Duration>,
     /// The value of `with_peer` when it went missing.
     missing_at: Duration,
-    /// Whether the file had it at the start, or the agent has been alone since it first met the node.
-    is_sought: bool,
-    /// Whether it has been a member since the start or the last call of `alone`, which ends its search as a seed.
-    has_answered: bool,
     /// Why this run may have forgotten it, and why the file may have.
     forgotten: Option<Limit>,
     forgotten_by_file: Option<Limit>,
@@ -60,15 +50,8 @@ impl Promises {
         let mut nodes = std::mem::take(&mut self.nodes);
         for known in nodes.values_mut() {
             let Known { place, failed_at, forgotten_by_file, .. } = *known;
-            let (is_sought, forgotten) = (true, forgotten_by_file);
-            *known = Known {
-                place,
-                failed_at,
-                is_sought,
-                forgotten,
-                forgotten_by_file,
-                ..Known::default()
-            };
+            let forgotten = forgotten_by_file;
+            *known = Known { place, failed_at, forgotten, forgotten_by_file, ..Known::default() };
         }
         *self = Self { settings: *settings, now, nodes, ..Self::default() };
     }
@@ -81,11 +64,7 @@ impl Promises {
     }
 
     pub(super) fn join(&mut self, node: Node, place: Place) {
-        let is_kept = |known: &&Known| known.forgotten.is_none() && !self.is_expired(known);
-        let is_sought = self.nodes.get(&node).filter(is_kept).is_some_and(|known| known.is_sought);
-        let member =
-            Known { is_member: true, place, is_sought, has_answered: true, ..Known::default() };
-        self.nodes.insert(node, member);
+        self.nodes.insert(node, Known { is_member: true, place, ..Known::default() });
         for known in self.nodes.values_mut() {
             if known.failed_at.is_some_and(|at| at + self.settings.retention < self.now) {
                 known.forgotten_by_file.get_or_insert(Limit::ForgottenByFile);
@@ -107,29 +86,14 @@ impl Promises {
         }
     }
 
-    pub(super) fn alone(&mut self) {
-        self.alone_at = self.with_peer;
-        for known in self.nodes.values_mut() {
-            (known.is_sought, known.has_answered) = (true, false);
-        }
-    }
-
     /// Returns why the agent need not contact a missing node at its present address, or `None` if it must.
     pub(super) fn limit(&self, node: Node, place: Place) -> Option<Limit> {
-        let known = self.nodes.get(&node);
-        let is_given_up = |since: Duration| since.max(self.alone_at) + DAY <= self.with_peer;
-        let is_open_seed = node < self.settings.seeds && known.is_none_or(|it| !it.has_answered);
-        if is_open_seed && !is_given_up(Duration::ZERO) {
-            return None;
-        }
-        match known {
-            None if is_open_seed => Some(Limit::GivenUp),
+        match self.nodes.get(&node) {
+            _ if node < self.settings.seeds => None,
             None => Some(Limit::NeverMet),
-            Some(Known { forgotten: Some(limit), .. }) => Some(*limit),
             Some(known) if known.place != place => Some(Limit::Moved),
-            Some(known) if self.is_expired(known) => Some(Limit::Retention),
-            Some(known) if !known.is_sought => Some(Limit::MetInThisRun),
-            Some(known) => is_given_up(known.missing_at).then_some(Limit::GivenUp),
+            Some(Known { forgotten: Some(limit), .. }) => Some(*limit),
+            Some(known) => self.is_expired(known).then_some(Limit::Retention),
         }
     }
 

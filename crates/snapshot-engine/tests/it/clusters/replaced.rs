@@ -7,8 +7,9 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 use super::Step::{
-    CutOffAll, Guests, Heal, Move, Partition, Pause, Restart, Search, Start, Stop, Workers,
+    CutOffAll, Guests, Heal, Move, Partition, Pause, Pool, Restart, Search, Start, Stop, Workers,
 };
+use super::promises::Limit;
 use super::{ALL, Group, HOUR, MINUTE, RACKS, Settings, Step, network_after};
 
 /// A cluster counts as split after this time, which is enough to dial each node of a history three times.
@@ -81,27 +82,63 @@ fn history(seed: u64) -> (Settings, Vec<Step>) {
     (settings, steps)
 }
 
-/// `HISTORIES` sets the number of histories, and `--nocapture` shows the times.
-#[test]
-fn random_clusters_with_replaced_peers_become_whole_unless_a_limit_applies() {
-    let count: usize = test_support::number("HISTORIES").unwrap_or(test_support::rounds(200));
-    let (mut times, mut split) = (Vec::new(), Vec::new());
-    for seed in 0..count as u64 {
+/// Adds pools to a history. Each joins on several days in a row, and is then retired and replaced by the next one.
+fn with_pools(seed: u64) -> (Settings, Vec<Step>) {
+    let ((settings, steps), mut random) = (history(seed), SmallRng::seed_from_u64(!seed));
+    let mut pool = (0, random.random_range(8..100));
+    let steps = steps.into_iter().flat_map(|step| {
+        let Guests(_) = step else { return vec![step] };
+        if random.random_ratio(1, 4) {
+            pool = (pool.0 + 1, random.random_range(8..100));
+        }
+        vec![Pool(pool.0, pool.1), step]
+    });
+    (settings, steps.collect())
+}
+
+/// Returns the sorted times until the clusters are whole. Checks that a cluster stays split only if no agent has a valid
+/// address of the other side.
+fn times(title: &str, count: u64, history: impl Fn(u64) -> (Settings, Vec<Step>)) -> Vec<Duration> {
+    let mut times = Vec::new();
+    for seed in 0..count {
         let (settings, steps) = history(seed);
         let mut network = network_after(settings, &steps);
-        if let Some(time) = network.reunite(PATIENCE) {
-            times.push(time);
-        } else {
-            let limits = network.limits();
-            split.push(
-                limits.unwrap_or_else(|pair| panic!("no limit splits {pair:?}: seed {seed}")),
-            );
-        }
+        times.extend(network.reunite(PATIENCE));
+        let limits = network.limits();
+        let limits = limits.unwrap_or_else(|pair| panic!("no limit splits {pair:?}: seed {seed}"));
+        let without_address = BTreeSet::from([Limit::NeverMet, Limit::Moved]);
+        assert!(limits.is_subset(&without_address), "{limits:?} with seed {seed}");
     }
     times.sort();
-    let [median, most, longest] = [50, 90, 100].map(|it| times[(times.len() - 1) * it / 100]);
-    println!("{count} histories: median {median:?}, 90 % {most:?}, longest {longest:?}");
-    let limits: BTreeSet<_> = split.iter().flatten().collect();
-    println!("{} stay split, at these limits of the guide: {limits:?}", split.len());
-    assert!(most <= MINUTE);
+    let [median, most, longest] = [50, 90, 100].map(|it| percentile(&times, it));
+    let (split, mean) = (count - times.len() as u64, mean(&times));
+    println!("{title}: {split} of {count} stay split; the others are whole after");
+    println!("  mean {mean:.0?}, median {median:?}, 90 % {most:?}, longest {longest:?}");
+    times
+}
+
+fn percentile(sorted: &[Duration], percent: usize) -> Duration {
+    sorted[(sorted.len() - 1) * percent / 100]
+}
+
+fn mean(times: &[Duration]) -> Duration {
+    times.iter().sum::<Duration>() / u32::try_from(times.len()).unwrap()
+}
+
+/// `HISTORIES` sets the number of histories, and `--nocapture` shows the times.
+#[test]
+fn random_clusters_with_replaced_peers_become_whole_if_an_agent_has_a_valid_address() {
+    let count = test_support::number("HISTORIES").unwrap_or(test_support::rounds(200));
+    assert!(percentile(&times("replaced peers", count, history), 90) <= MINUTE);
+}
+
+#[test]
+fn random_clusters_with_retired_pools_become_whole_sooner_than_in_a_random_order() {
+    let count = test_support::number("HISTORIES").unwrap_or(test_support::rounds(30));
+    let ours = times("retired pools", count, with_pools);
+    let random = times("retired pools, in random order", count, |seed| {
+        let (settings, steps) = with_pools(seed);
+        (Settings { has_order: false, ..settings }, steps)
+    });
+    assert!(mean(&ours) < mean(&random));
 }

@@ -5,8 +5,10 @@ pub(crate) mod driver;
 
 use std::time::Duration;
 
-use snapshot_engine::{Document, DocumentReader, Durability, Mode, Policy, Replay, Report, State};
-use snapshot_format::{Block, Decoder};
+use snapshot_engine::{
+    Document, DocumentReader, Durability, Engine, LogStart, Mode, Policy, Replay, Report, State,
+};
+use snapshot_format::{Block, Decoder, Record};
 pub(crate) use test_support::ledger::{self, rules_of};
 pub(crate) use test_support::snapshots::{model_of, policy, sealed};
 
@@ -64,4 +66,12 @@ pub(crate) fn blocks(mut file: &[u8], mut each: impl FnMut(Block<'_>)) -> Decode
             return decoder;
         }
     }
+}
+
+/// Returns an engine with the same nodes that does not know in which runs they were seen, and so dials them at random.
+pub(crate) fn without_order(engine: &mut Engine) -> Engine {
+    let policy = engine.policy().clone();
+    let mut state = State::new(&policy, 7);
+    state.extend(engine.state().records().filter(|it| !matches!(it, Record::Seen { .. })));
+    Engine::new(policy, state, LogStart::Disabled)
 }

@@ -195,16 +195,19 @@ proptest! {
     }
 
     #[test]
-    fn a_rejoin_tries_each_candidate(history in history(), seed in any::<u64>()) {
+    fn a_rejoin_tries_each_candidate_that_is_no_member(history in history(), seed in any::<u64>()) {
         let mut driver = after(&history);
         let candidates = driver.engine.rejoin_candidates(seed);
-        let mut untried: Vec<_> = candidates.map(|of| of.addr.as_bytes().to_vec()).collect();
+        let mut untried: Vec<_> = candidates.map(|of| of.name.as_bytes().to_vec()).collect();
         let state = driver.engine.state();
         prop_assert_eq!(untried.len(), state.len() + state.failed_len());
+        for member in driver.engine.members() {
+            untried.retain(|name| name != member.name().as_bytes());
+        }
         let (mut rejoin, mut now) = (driver.engine.rejoin(driver.now, seed), driver.now.instant);
         for _ in 0..1000 {
-            if let Next::Try { attempt, addr, .. } = rejoin.poll(now) {
-                untried.retain(|other| other != addr);
+            if let Next::Try { attempt, name, .. } = rejoin.poll(now) {
+                untried.retain(|other| other != name);
                 rejoin.handle_result(now, attempt, false);
             }
             now = now + 10_000 * MS;

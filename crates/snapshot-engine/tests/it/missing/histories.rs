@@ -1,7 +1,4 @@
 //! Compares random histories with a model of the rule.
-//!
-//! The engine must have the nodes of the model. The rejoin must make the same attempts as one without the rule, to which
-//! the model reports each failure.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -12,14 +9,13 @@ use proptest::collection::vec;
 use proptest::prelude::{Just, ProptestConfig, Strategy, any, prop_oneof};
 use proptest::sample::select;
 use proptest::test_runner::{RngSeed, TestRunner};
-use snapshot_engine::{Event, Identity, Membership, Next, Policy, Rejoin, UnixMillis};
+use snapshot_engine::{Event, Identity, Policy, UnixMillis};
 use snapshot_model::Model;
 
 use crate::common::driver::{Driver, START, member};
 use crate::common::{model_of, policy, rules_of, sealed};
 
 const SECOND: Duration = Duration::from_secs(1);
-const SEED: u64 = 7;
 const NAMES: [&str; 7] = ["own", "a", "b", "c", "d", "e", "f"];
 
 /// The options of one run of the host.
@@ -53,11 +49,8 @@ type Run = (Settings, Vec<Step>, bool);
 struct Host {
     settings: Settings,
     driver: Driver,
-    /// The rejoin with the rule, and the one without.
-    rejoins: [Rejoin; 2],
     nodes: Model,
-    /// The rule as the engine applies it, and as the rejoin does. Only the rejoin is told of an isolation.
-    rules: [Rule; 2],
+    rule: Rule,
     /// The nodes that have been alive ever since the start.
     stayed: BTreeSet<Vec<u8>>,
     has_left: bool,
@@ -67,7 +60,6 @@ struct Host {
 /// The model of the rule.
 #[derive(Clone, Default)]
 struct Rule {
-    /// In the order of the rejoin's candidates.
     missing: Vec<Vec<u8>>,
     joined: BTreeSet<&'static str>,
     seconds_with_peer: u64,
@@ -95,36 +87,29 @@ impl Rule {
 
 impl Host {
     fn start(settings: Settings, max_failed: usize, file: &[u8], wall: UnixMillis) -> Self {
-        let with = |after_seconds: Option<u64>| {
-            policy(|policy| {
-                policy.fail_missing_after = after_seconds.map(Duration::from_secs);
-                policy.rejoin_after_leave = settings.rejoin_after_leave;
-                policy.max_failed = max_failed;
-                if settings.has_identity {
-                    policy.identity = Identity::of_node("own").unwrap();
-                }
-            })
-        };
-        let [mut driver, mut plain] = [settings.after_seconds, None].map(|after| {
-            let mut driver = Driver::open(&with(after), file).without_ledger();
-            driver.now.wall = wall;
-            driver
+        let policy = policy(|policy| {
+            policy.fail_missing_after = settings.after_seconds.map(Duration::from_secs);
+            policy.rejoin_after_leave = settings.rejoin_after_leave;
+            policy.max_failed = max_failed;
+            if settings.has_identity {
+                policy.identity = Identity::of_node("own").unwrap();
+            }
         });
+        let mut driver = Driver::open(&policy, file).without_ledger();
+        driver.now.wall = wall;
         if settings.rejoin_after_leave && file.windows(7).any(|it| it == b"\nleave\n") {
             driver.engine.handle_ignored_leave();
         }
-        let rejoins = [&mut driver, &mut plain].map(|it| it.engine.rejoin(it.now, SEED));
-        let nodes = read(file, &with(None));
-        let candidates = plain.engine.rejoin_candidates(SEED).filter(|it| it.failed.is_none());
-        let missing = candidates.map(|it| it.name.as_bytes().to_vec()).collect();
+        let nodes = read(file, &policy);
+        let others = nodes.alive.keys().filter(|name| !settings.has_identity || *name != b"own");
+        let missing = others.cloned().collect();
         let rule = Rule { missing, ..Rule::default() };
         Self {
             settings,
             driver,
-            rejoins,
             stayed: nodes.alive.keys().cloned().collect(),
             nodes,
-            rules: [rule.clone(), rule],
+            rule,
             has_left: false,
             failed_by_rule: 0,
         }
@@ -139,18 +124,14 @@ impl Host {
             Step::Fail(name) => self.record(name, Event::MemberFailed(member(name, "other:9"))),
             Step::Reap(name) => self.record(name, Event::MemberReap(member(name, "other:9"))),
             Step::Isolate => {
-                for name in self.rules[0].joined.clone().into_iter().filter(|name| *name != "own") {
+                for name in self.rule.joined.clone().into_iter().filter(|name| *name != "own") {
                     self.apply(Step::Fail(name));
                 }
-                for rejoin in &mut self.rejoins {
-                    rejoin.handle_alone(self.driver.now.instant);
-                }
-                self.rules[1].joined.clear();
             }
             Step::Leave => self.leave(),
             Step::Run(seconds) => self.run(seconds),
             Step::Stall(seconds) => {
-                self.rules.iter_mut().for_each(|rule| rule.wait(self.settings, seconds));
+                self.rule.wait(self.settings, seconds);
                 self.driver.wait(Duration::from_secs(seconds));
             }
             Step::Rewrite(calls) => {
@@ -162,22 +143,24 @@ impl Host {
             }
         }
         assert_eq!(model_of(self.driver.engine.state()), self.nodes, "after {step:?}");
+        let members: BTreeSet<_> =
+            self.driver.engine.members().map(|it| it.name().to_string()).collect();
+        assert!(
+            self.has_left || members.iter().eq(&self.rule.joined),
+            "{members:?} after {step:?}"
+        );
     }
 
     fn record(&mut self, name: &'static str, event: Event<'_>) {
         self.driver.record(event);
-        for rejoin in &mut self.rejoins {
-            rejoin.handle_event(self.driver.now.instant, &event);
-        }
         if self.has_left {
             return;
         }
         let key = name.as_bytes();
-        for Rule { missing, joined, .. } in &mut self.rules {
-            missing.retain(|other| other != key);
-            joined.remove(name);
-            joined.extend(matches!(event, Event::MemberJoin(_)).then_some(name));
-        }
+        let Rule { missing, joined, .. } = &mut self.rule;
+        missing.retain(|other| other != key);
+        joined.remove(name);
+        joined.extend(matches!(event, Event::MemberJoin(_)).then_some(name));
         match event {
             Event::MemberJoin(member) => {
                 self.nodes.failed.remove(key);
@@ -205,8 +188,7 @@ impl Host {
 
     fn leave(&mut self) {
         self.driver.record(Event::Leave);
-        self.rejoins.iter_mut().for_each(Rejoin::cancel);
-        (self.has_left, self.rules) = (true, Default::default());
+        (self.has_left, self.rule) = (true, Rule::default());
         if !self.settings.rejoin_after_leave {
             (self.nodes, self.stayed) = Default::default();
         }
@@ -215,27 +197,11 @@ impl Host {
     /// The model looks at each second, but the engine is polled only when it asks for that.
     fn run(&mut self, seconds: u64) {
         for second in 0..=seconds {
-            let now = self.driver.now.instant + Duration::from_secs(second);
-            let [in_engine, in_rejoin] = self.rules.each_mut().map(|rule| {
-                rule.wait(self.settings, second.min(1));
-                rule.poll(self.settings)
-            });
-            self.failed_by_rule += in_engine.len();
-            for name in in_engine {
+            self.rule.wait(self.settings, second.min(1));
+            for name in self.rule.poll(self.settings) {
+                self.failed_by_rule += 1;
                 self.fail(&name, self.driver.now.wall.0 + second * 1000);
             }
-            for name in in_rejoin {
-                self.rejoins[1].handle_member(now, &name, Membership::Failed);
-            }
-            let [attempts, expected] = self.rejoins.each_mut().map(|rejoin| {
-                let mut attempts = Vec::new();
-                while let Next::Try { attempt, name, addr } = rejoin.poll(now) {
-                    attempts.push(format!("{} {}", name.escape_ascii(), addr.escape_ascii()));
-                    rejoin.handle_result(now, attempt, false);
-                }
-                (attempts, rejoin.remaining())
-            });
-            assert_eq!(attempts, expected, "at {now:?}");
         }
         self.driver.advance(Duration::from_secs(seconds));
     }
@@ -279,7 +245,7 @@ fn runs() -> impl Strategy<Value = Vec<Run>> {
 }
 
 #[test]
-fn engine_and_rejoin_fail_the_nodes_that_the_model_fails() {
+fn the_engine_fails_the_nodes_that_the_model_fails() {
     let (cases, failed_by_rule) = (test_support::rounds(3000), Cell::new(0));
     let config = ProptestConfig {
         cases,

@@ -82,13 +82,12 @@ fn heals_after(policy: &Policy) -> Duration {
         }
     }
     rejoin.handle_event(now, &Event::MemberFailed(member(STAYS, ADDR)));
-    rejoin.handle_alone(now);
     let end = now + MINUTE;
     reach(&mut rejoin, now, end).0.saturating_sub(end.0)
 }
 
 #[test]
 fn nodes_that_went_long_ago_do_not_delay_the_end_of_an_outage() {
-    let [with, without] = [with_rule(|_| {}), without_rule()].map(|policy| heals_after(&policy));
-    assert!(with <= MINUTE && without <= MINUTE, "{with:?} and {without:?}");
+    let time = heals_after(&without_rule());
+    assert!(time <= MINUTE, "{time:?}");
 }
