@@ -94,15 +94,17 @@ impl Node {
         }
         let scheduled = iter::from_fn(|| self.runtime.to_schedule());
         self.timers.extend(scheduled.map(|(after, timer)| (now + after, timer)));
+        let mut has_changed = false;
         while let Some(heard) = self.runtime.to_notify() {
             match heard {
-                Heard::MemberUp(id) | Heard::MemberDown(id) => self.record(id.node, false),
-                // Another node may have taken the address. No `MemberDown` comes for the old one.
+                Heard::MemberUp(_) | Heard::MemberDown(_) => has_changed = true,
                 Heard::Rename(old, new) => {
-                    self.record(old.node, old.node != new.node);
-                    self.record(new.node, false);
+                    // Another node may have taken the address. No `MemberDown` comes for the old one.
+                    if old.node != new.node {
+                        _ = self.log.record_gone(name(old.node));
+                    }
+                    has_changed = true;
                 }
-                Heard::Idle => self.rejoiner.alone(), // `foca` sends it once for each isolation.
                 Heard::Defunct => {
                     let life = self.log.next_incarnation().wait(TIMEOUT)?;
                     let id = Id { life, ..self.foca.identity().clone() };
@@ -111,18 +113,14 @@ impl Node {
                 _ => {}
             }
         }
+        if has_changed {
+            // A node that has moved is in the set twice for a while, and its newest life must come last.
+            let mut live: Vec<_> = self.foca.iter_members().map(foca::Member::id).collect();
+            live.sort_by_key(|id| id.life);
+            // A peer chooses its address, so one that cannot be stored must not end this node.
+            _ = self.log.record_members(live.iter().map(|id| (name(id.node), id.addr)));
+        }
         Ok(())
-    }
-
-    /// Records the newest live identity of a node. One that has moved is down only at its old address.
-    fn record(&self, node: u128, is_replaced: bool) {
-        let live = self.foca.iter_members().map(foca::Member::id).filter(|id| id.node == node);
-        // A peer chooses its address, so one that cannot be stored must not end this node.
-        _ = match live.max_by_key(|id| id.life) {
-            Some(id) => self.log.record_alive(name(node), id.addr),
-            None if is_replaced => self.log.record_gone(name(node)),
-            None => self.log.record_failed(name(node)),
-        };
     }
 }
 

@@ -23,11 +23,8 @@
 //!     // After a restart, the agent recognises old events and rejoins its cluster.
 //!     let (log, _) = options.open("serf.snapshot")?;
 //!     assert!(log.is_old_event(41));
-//!     log.rejoin().run(|name, addr| {
-//!         assert_eq!(addr, "10.0.0.2:7946");
-//!         // Your engine contacts the address, and then reports the member.
-//!         log.record_alive(name, addr).is_ok()
-//!     });
+//!     let contact = log.rejoin().poll_contact().ok_or("no node is missing")?;
+//!     assert_eq!(contact.addr(), "10.0.0.2:7946"); // Your engine dials this address.
 //!     log.close().wait(limit)?;
 //!     Ok(())
 //! }
@@ -51,7 +48,7 @@
 //! | [`Snapshotter`] | record events, recognise old ones, get an incarnation number, leave and close |
 //! | [`Event`] | say what has happened in the cluster |
 //! | [`Durable`] | wait until an event is stored, on a thread or in a task |
-//! | [`Rejoiner`] | contact the nodes of the last run, and the seeds |
+//! | [`Rejoiner`] | dial the missing nodes and the seeds |
 //! | [`Health`] | learn whether the file keeps up |
 //! | [`LamportClock`] | keep Lamport time, with the clocks that the snapshotter hands out |
 //!
@@ -109,8 +106,7 @@ pub use report::metrics::MetricsPage;
 pub use snapshot_engine::{
     Candidate, Cause, Clocks, Coordinate, Dropped, Durability, Event, Finding, FindingKind,
     FoundIdentity, Health, Identity, InvalidEvent, InvalidIdentity, InvalidMember, LamportTime,
-    Member, Membership, Name, Policy, Position, Progress, Report, State, Stats, UnixMillis,
-    Verdict, Warning,
+    Member, Name, Policy, Position, Progress, Report, State, Stats, UnixMillis, Verdict, Warning,
 };
 pub use snapshot_format::{Addr, InvalidCoordinate, InvalidText, Runs, Text};
 pub use snapshotter::Snapshotter;

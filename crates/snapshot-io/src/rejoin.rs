@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 use std::task::Waker;
 use std::time::{Duration, Instant};
 
-use snapshot_engine::{Membership, Name, Next, Rejoin};
+use snapshot_engine::{Name, Next, Rejoin};
 
 use crate::sync::{Condvar, Mutex};
 use crate::{Address, Snapshotter, time};
@@ -17,36 +17,34 @@ mod task;
 pub use contact::Contact;
 pub(crate) use rejoiners::Rejoiners;
 
-/// Contacts the nodes of a snapshot, and the seeds of the host, until the cluster is complete.
+/// Says which addresses to dial, so that the cluster becomes whole after a restart or a partition.
 ///
-/// Create it before the first event is recorded, so that it has the nodes of the last run. It learns the members from
-/// the events that its [`Snapshotter`] records, and ends when that leaves or closes. Use [`run`](Self::run) on a
-/// thread, [`run_async`](Self::run_async) in a task, or [`poll_contact`](Self::poll_contact) in an event loop.
+/// It dials every node of the snapshot that is no member, and every seed, until the node has left or is forgotten. It learns
+/// the members from what its [`Snapshotter`] records, also before its creation, and ends when that leaves or closes. Use
+/// [`run`](Self::run) on a thread, [`run_async`](Self::run_async) in a task, or [`poll_contact`](Self::poll_contact) in an
+/// event loop.
 ///
-/// A contact is due again at most 30 s after its end. The nodes that were alive last come first. Then they take turns with
-/// the seeds and with the nodes that failed earlier, so that dead nodes delay neither; [`Rejoin`] has the rules.
+/// Without a peer, a contact is due again at most 30 s after its end. Once the host has had a peer for five minutes, it makes
+/// at most one contact in 7 s, and fewer in a large cluster. [`Rejoin`] has the exact rules, and the order of the contacts.
 /// Failed nodes are forgotten by [`failed_retention`](crate::Options::failed_retention) and
-/// [`max_failed`](crate::Options::max_failed). Only the time of this run in which the host has had another member counts
-/// for the retention. A node that went while the host was off stays in the file, and comes after the nodes that recent
-/// runs have recorded or reached.
-///
-/// A node or a seed is given up after 24 hours in which the host has had a peer. Only a recorded member is a peer,
-/// because a contact may reach the host itself. So a host that records no members never gives up. Call
-/// [`alone`](Self::alone) after the loss of the last peer, so that the nodes that were given up are tried again.
+/// [`max_failed`](crate::Options::max_failed).
 ///
 /// **The rejoiner dials old addresses, at which a node of another cluster may now listen**, and
 /// [`in_cluster`](crate::Identity::in_cluster) checks only the file. So your gossip engine must refuse the nodes of other
-/// clusters, by a key or a label; a longer [`failed_retention`](crate::Options::failed_retention) widens that risk.
+/// clusters, by a key or a label.
 ///
 /// ```
 /// use snapshot_io::Snapshotter;
 ///
 /// let log = Snapshotter::in_memory();
+/// let rejoiner = log.rejoin();
 /// log.record_alive("a", "10.0.0.1:7946")?;
-/// log.rejoin().run(|name, addr| {
+/// log.record_failed("a")?;
+/// rejoiner.run(|_name, addr| {
+///     // The host's gossip engine dials the address here. This example ends the run instead.
 ///     assert_eq!(addr, "10.0.0.1:7946");
-///     // The host's gossip engine contacts the address; its member events report the result.
-///     log.record_alive(name, addr).is_ok()
+///     rejoiner.cancel();
+///     false
 /// });
 /// # Ok::<(), snapshot_io::InvalidMember>(())
 /// ```
@@ -83,43 +81,47 @@ enum Step {
 }
 
 impl Snapshotter {
-    /// Creates a [`Rejoiner`] for the nodes that are known now.
+    /// Creates a [`Rejoiner`], at any time. The nodes whose joins were recorded in this run are members for it.
     ///
     /// Name the owner with [`Options::identity`](crate::Options::identity). Otherwise the host may contact itself, and
-    /// the first member that is recorded does not count as another node.
+    /// needs two members before it dials slowly, because one of them may be the host.
     #[must_use]
     pub fn rejoin(&self) -> Rejoiner {
-        let now = self.now();
-        let rejoin = self.with_engine(|engine| engine.rejoin(now, time::seed()));
-        let schedule =
-            Schedule { rejoin, origin: Instant::now(), lead: now.instant.0, wakers: Vec::new() };
-        let (schedule, snapshot) = (Mutex::new(schedule), Arc::downgrade(self.shared()));
-        let rejoiner = Rejoiner(Arc::new(Shared { schedule, changed: Condvar::new(), snapshot }));
-        self.rejoiners().add(&rejoiner);
-        rejoiner
+        self.rejoiners().add(|| {
+            let now = self.now();
+            let rejoin = self.with_engine(|engine| engine.rejoin(now, time::seed()));
+            let (origin, lead) = (Instant::now(), now.instant.0);
+            let schedule = Mutex::new(Schedule { rejoin, origin, lead, wakers: Vec::new() });
+            let snapshot = Arc::downgrade(self.shared());
+            Rejoiner(Arc::new(Shared { schedule, changed: Condvar::new(), snapshot }))
+        })
     }
 }
 
 impl Rejoiner {
     /// Adds the addresses of the host's configuration, for the first start and for a file whose nodes are all gone.
     ///
-    /// They are contacted with an empty name. Each is tried until it has answered and another node is a member, so the
-    /// list may include the host's own address. A member that is recorded with the same text as its address counts as an
-    /// answer.
+    /// They are contacted with an empty name, and the list may include the host's own address. A host that has a peer skips a
+    /// seed while a member is recorded with the same text as its address. It still dials a host name that answers, but
+    /// only every five to ten minutes.
+    ///
+    /// White space around a seed is ignored. An empty seed, as from a variable that is not set, is skipped and logged.
     #[must_use]
     pub fn with_seeds<'a>(self, seeds: impl IntoIterator<Item = impl Into<Address<'a>>>) -> Self {
         for seed in seeds {
-            let seed = seed.into();
-            self.change(|rejoin, _| rejoin.add_seed(seed.as_bytes()));
+            match (seed.into().as_bytes().trim_ascii(), self.0.snapshot.upgrade()) {
+                (b"", Some(snapshot)) => snapshot.lock().reports.push_empty_seed(),
+                (seed, _) => self.change(|rejoin, _| rejoin.add_seed(seed)),
+            }
         }
         self
     }
 
-    /// Contacts one node after another until each is a member, has left or was given up.
+    /// Makes one contact after another, and waits while no node is missing. It returns only after a close, a leave or
+    /// [`cancel`](Self::cancel), when its current contact has ended.
     ///
     /// Calls `join` with a name and an address, without holding a lock; it returns whether the contact succeeded.
-    /// Several threads may run this, each with one contact at a time. After a leave, a close or
-    /// [`cancel`](Self::cancel), it ends with its current contact.
+    /// Several threads may run this, each with one contact at a time.
     pub fn run(&self, mut join: impl FnMut(&[u8], &str) -> bool) {
         let mut schedule = self.0.schedule.lock();
         loop {
@@ -170,27 +172,12 @@ impl Rejoiner {
         }
     }
 
-    /// Returns the time until [`poll_contact`](Self::poll_contact) has the next contact or missing nodes to fail, which
-    /// may be zero. Returns `None` if only an event or the end of a contact can lead to either.
+    /// Returns the time until [`poll_contact`](Self::poll_contact) should be called again, which may be zero. Returns `None`
+    /// if only an event or the end of a contact can lead to the next one.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
         let schedule = self.0.schedule.lock();
         schedule.rejoin.poll_timeout().map(|at| schedule.time_until(at))
-    }
-
-    /// Reports the state of a node in the host's membership, if no event of it is recorded.
-    pub fn member(&self, name: &[u8], membership: Membership) {
-        self.change(|rejoin, now| rejoin.handle_member(now, name, membership));
-    }
-
-    /// Reports that the host is the only member left. Start another run if the last one has ended.
-    ///
-    /// All seeds and nodes are tried again, including the nodes that were first recorded in this run, unless they have left
-    /// or are forgotten.
-    ///
-    /// Each call scans the whole list of nodes, so call it once for each isolation, and not for each member that is lost.
-    pub fn alone(&self) {
-        self.change(Rejoin::handle_alone);
     }
 
     /// Ends every run, and all later ones at once.
@@ -198,7 +185,7 @@ impl Rejoiner {
         self.change(|rejoin, _| rejoin.cancel());
     }
 
-    /// Returns the number of nodes that are still missing, without the seeds.
+    /// Returns the number of missing nodes that are dialled, without the seeds.
     #[must_use]
     pub fn wanted(&self) -> usize {
         self.0.schedule.lock().rejoin.remaining()

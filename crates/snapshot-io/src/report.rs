@@ -23,6 +23,8 @@ pub(crate) enum Report {
     Health(Health, Option<NotDurable>, Listeners),
     /// An event that was not recorded, and the number of those with this kind of cause.
     Lost(Loss, u64),
+    /// A seed of the host was empty.
+    EmptySeed,
 }
 
 /// Why an event was not recorded.

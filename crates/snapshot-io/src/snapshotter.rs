@@ -70,10 +70,8 @@ impl Snapshotter {
     /// [`leave`](Self::leave) and [`close`](Self::close) succeed at once, so the host can leave its cluster and stop as
     /// with a disk. Requests to make events durable fail at once, because nothing is kept.
     ///
-    /// It has no [`identity`](Options::identity), so a [`Rejoiner`](crate::Rejoiner) takes the first recorded member for the
-    /// host. Record the host's own join right after [`rejoin`](Self::rejoin).
-    ///
-    /// Unlike with a file, dropping the last clone does not end a [`run`](crate::Rejoiner::run). Call `close` for that.
+    /// It has no [`identity`](Options::identity), so a [`Rejoiner`](crate::Rejoiner) assumes that one of the recorded members
+    /// is the host.
     #[must_use]
     pub fn in_memory() -> Self {
         let policy = Policy::default();
@@ -133,11 +131,12 @@ impl Snapshotter {
     #[expect(clippy::must_use_candidate, reason = "most hosts need the position of few events")]
     #[doc(alias("processUserEvent", "processQuery", "tryAppend", "appendLine"))]
     pub fn record(&self, event: Event<'_>) -> Position {
+        let position = self.record_only(event);
         self.0.rejoiners.handle_events(&[event], self.callbacks());
-        self.record_only(event)
+        position
     }
 
-    /// Records an event of which the rejoiners know already.
+    /// Records an event, and leaves it to the caller to tell the rejoiners.
     #[inline]
     pub(crate) fn record_only(&self, event: Event<'_>) -> Position {
         self.record_locked(self.0.shared.lock(), event)
@@ -185,9 +184,14 @@ impl Snapshotter {
     /// [`record`](Self::record) for each.
     #[expect(clippy::must_use_candidate, reason = "most hosts need the position of few events")]
     pub fn record_all(&self, events: &[Event<'_>]) -> Position {
+        let position = self.record_all_only(events);
+        self.0.rejoiners.handle_events(events, self.callbacks());
+        position
+    }
+
+    fn record_all_only(&self, events: &[Event<'_>]) -> Position {
         /// Number of events per lock, so that other threads can take it in between.
         const AT_A_TIME: usize = 64;
-        self.0.rejoiners.handle_events(events, self.callbacks());
         let shared = &self.0.shared;
         let mut position = None;
         for events in events.chunks(AT_A_TIME) {
@@ -341,8 +345,8 @@ impl Snapshotter {
         look(inner.engine.state())
     }
 
-    /// Returns at most `max` nodes to contact after a restart: first the alive ones that earlier runs have seen, then the
-    /// other alive ones in random order, then the failed ones, most recent first.
+    /// Returns at most `max` nodes to contact after a restart: first the alive ones, and then the failed ones, most recent
+    /// first. The alive ones are in a new random order in each call, but every third is one that earlier runs have seen.
     ///
     /// The owner is left out if [`Policy::identity`] or the file names it.
     ///
@@ -408,10 +412,9 @@ impl Snapshotter {
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        match self.shared.lock().phase {
-            Phase::Open | Phase::Stopped => {}
-            // If the snapshot was closed with `close`, its caller decides whether to wait.
-            Phase::Closing(_) | Phase::Closed(_) | Phase::InMemory => return,
+        // If the snapshot was closed with `close`, its caller decides whether to wait.
+        if matches!(self.shared.lock().phase, Phase::Closing(_) | Phase::Closed(_)) {
+            return;
         }
         drop(self.shared.begin_close());
         self.rejoiners.end(&self.shared.callbacks);

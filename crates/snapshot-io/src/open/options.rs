@@ -146,8 +146,7 @@ impl Options {
     /// With it, such a node fails once the host has had a peer for this long.
     ///
     /// The host must then record every member in each run. A node that is only cut off fails, too, and later expires. So
-    /// give [seeds](crate::Rejoiner::with_seeds) or a longer [`failed_retention`](Self::failed_retention), or the cluster can
-    /// stay split.
+    /// give [seeds](crate::Rejoiner::with_seeds), or the cluster can stay split.
     #[must_use]
     pub fn fail_missing_after(mut self, time_with_peer: Duration) -> Self {
         self.policy.fail_missing_after = Some(time_with_peer);

@@ -1,6 +1,7 @@
 //! One attempt to reach a node or a seed.
 
 use std::fmt;
+use std::net::SocketAddr;
 
 use snapshot_engine::Attempt;
 use snapshot_format::formatting::Escaped;
@@ -45,6 +46,12 @@ impl Contact {
     #[must_use]
     pub fn addr(&self) -> &str {
         &self.addr
+    }
+
+    /// Returns the address to dial if it is an IP address with a port, and `None` for a host name.
+    #[must_use]
+    pub fn socket_addr(&self) -> Option<SocketAddr> {
+        self.addr.parse().ok()
     }
 }
 

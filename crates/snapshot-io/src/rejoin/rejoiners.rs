@@ -29,9 +29,14 @@ impl Rejoiners {
         Self { list: Mutex::new(List::default()), has_any: AtomicBool::new(false) }
     }
 
-    /// Adds a new rejoiner, which no task runs yet.
-    pub(super) fn add(&self, rejoiner: &Rejoiner) {
+    /// Adds the rejoiner that `create` makes from the present state.
+    ///
+    /// It misses no event of another thread: each is recorded first and reported here afterwards, so it is in that state, or
+    /// its report waits for the list.
+    pub(super) fn add(&self, create: impl FnOnce() -> Rejoiner) -> Rejoiner {
         let mut list = self.list.lock();
+        self.has_any.store(true, Ordering::Relaxed);
+        let rejoiner = create();
         if list.has_ended {
             rejoiner.cancel();
         }
@@ -39,10 +44,10 @@ impl Rejoiners {
             list.all.retain(|rejoiner| rejoiner.strong_count() > 0);
         }
         list.all.push(Arc::downgrade(&rejoiner.0));
-        self.has_any.store(true, Ordering::Relaxed);
+        rejoiner
     }
 
-    /// Reports what events say about the host's membership. A leave ends all rejoiners.
+    /// Reports what recorded events say about the host's membership. A leave ends all rejoiners.
     #[inline]
     pub(crate) fn handle_events(&self, events: &[Event<'_>], callbacks: &Callbacks) {
         if events.iter().any(|event| matches!(event, Event::Leave)) {

@@ -13,21 +13,20 @@ impl Rejoiner {
     /// Does what [`run`](Self::run) does, without a thread, and with up to four contacts at a time. A contact no
     /// longer counts among the four once its node is recorded as alive, failed or gone.
     ///
-    /// `join` gets a name and an address. `sleep` is the timer of the runtime. After a leave, a close or
-    /// [`cancel`](Self::cancel), the run ends at once and drops the contacts in progress. You may also drop the run
-    /// itself, and start another one.
+    /// `join` gets a name and an address. `sleep` is the timer of the runtime. The run lasts until a close, a leave or
+    /// [`cancel`](Self::cancel), and then drops the contacts in progress. You may also drop the run itself, and start
+    /// another one.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), snapshot_io::InvalidMember> {
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// let log = snapshot_io::Snapshotter::in_memory();
-    /// log.record_alive("a", "10.0.0.1:7946")?;
-    /// let join = |name: Vec<u8>, addr: String| {
-    ///     let log = log.clone();
-    ///     // The host's gossip engine contacts the address; its member events report the result.
-    ///     async move { log.record_alive(name, addr).is_ok() }
-    /// };
-    /// log.rejoin().run_async(join, tokio::time::sleep).await;
+    /// let rejoiner = log.rejoin().with_seeds(["10.0.0.9:7946"]);
+    /// // The host's gossip engine dials the address in this block.
+    /// let join = |_name, _addr| async { false };
+    /// let task = tokio::spawn(async move { rejoiner.run_async(join, tokio::time::sleep).await });
+    /// log.close().await?;
+    /// task.await?;
     /// # Ok(())
     /// # }
     /// ```
@@ -44,7 +43,7 @@ impl Rejoiner {
         poll_fn(move |context| {
             // First, so that no contact continues after a leave.
             let wait_until = loop {
-                match self.step_or_register(context, !contacts.is_empty()) {
+                match self.step_or_register(context) {
                     Step::Done => return Poll::Ready(()),
                     Step::Wait(at) => break at,
                     Step::Contact(contact) => {
@@ -75,13 +74,9 @@ impl Rejoiner {
     }
 
     /// Returns the next step. If that is to wait, the next change wakes the task.
-    fn step_or_register(&self, context: &Context<'_>, has_contacts: bool) -> Step {
+    fn step_or_register(&self, context: &Context<'_>) -> Step {
         let mut schedule = self.0.schedule.lock();
-        let step = match self.step(&mut schedule) {
-            // An engine may report a member before its join is complete.
-            Step::Done if has_contacts && !schedule.rejoin.is_cancelled() => Step::Wait(None),
-            step => step,
-        };
+        let step = self.step(&mut schedule);
         let is_registered = schedule.wakers.iter().any(|waker| waker.will_wake(context.waker()));
         if matches!(step, Step::Wait(_)) && !is_registered {
             schedule.wakers.push(context.waker().clone());

@@ -83,6 +83,10 @@ pub(super) fn lost(path: &Path, loss: &Loss, count: u64) {
     }
 }
 
+pub(super) fn empty_seed(path: &Path) {
+    line!(warn, path, "an empty seed is skipped; check the seeds in the agent's configuration");
+}
+
 /// Returns whether the file had more than the torn end of an ordinary crash.
 fn needs_a_look(recovery: &Recovery) -> bool {
     let Recovery { report, kept_aside, adopted_orphan, ignored_orphan, .. } = recovery;

@@ -93,6 +93,10 @@ impl ReportQueue {
         }
     }
 
+    pub(crate) fn push_empty_seed(&self) {
+        self.push(Report::EmptySeed);
+    }
+
     fn push(&self, report: Report) {
         let mut queue = self.delivery.queue.lock();
         if queue.reports.len() == MAX_WAITING {

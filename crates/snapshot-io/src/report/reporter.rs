@@ -38,6 +38,7 @@ impl Reporter {
         match report {
             Report::Opened(recovery, health) => callbacks.call(|| log::opened(recovery, *health)),
             Report::Lost(loss, count) => callbacks.call(|| log::lost(&self.path, loss, *count)),
+            Report::EmptySeed => callbacks.call(|| log::empty_seed(&self.path)),
             Report::Health(health, failure, listeners) => {
                 self.report_error(*health, failure.as_ref(), listeners, callbacks);
                 self.report_health(*health, listeners, callbacks);

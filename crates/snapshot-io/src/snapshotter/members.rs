@@ -1,6 +1,7 @@
 //! Recording members by name, with names and addresses of any kind.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -52,13 +53,9 @@ impl Snapshotter {
         Ok(self.record(Event::MemberJoin(member)))
     }
 
-    /// Records that a node cannot be reached. Its last address is kept as a last resort.
+    /// Records that a node cannot be reached. It keeps its last address, at which a [`Rejoiner`](crate::Rejoiner) dials it.
     ///
-    /// The snapshot does not change if the node is not recorded as alive. But a [`Rejoiner`](crate::Rejoiner) that has got
-    /// the node from the file contacts it again, even after [`record_gone`](Self::record_gone).
-    ///
-    /// Call it once for each failure, because each call sets the rejoiner's next contact with the node to a second after
-    /// that call.
+    /// The snapshot does not change if the node is not recorded as alive.
     ///
     /// If your engine reports a leave and a failure with the same event, as the crate `memberlist` does, call this method
     /// for both. [`record_gone`](Self::record_gone) would make the host forget all its peers during an outage.
@@ -67,18 +64,70 @@ impl Snapshotter {
     /// As [`record_alive`](Self::record_alive).
     pub fn record_failed(&self, name: impl AsRef<[u8]>) -> Result<Position, InvalidMember> {
         let name = name.as_ref();
+        let position = self.member(name, IGNORED).map(|member| self.fail(member.name()));
         self.rejoiners().member(name, Membership::Failed, self.callbacks());
-        Ok(self.fail(self.member(name, IGNORED)?.name()))
+        position
     }
 
-    /// Records that a node left on purpose, or that the cluster has forgotten it.
+    /// Records that a node has left on purpose, so that it is forgotten and no longer dialled.
+    ///
+    /// Do not call it when your engine forgets a failed node: that node may be running behind a partition.
     ///
     /// # Errors
     /// As [`record_alive`](Self::record_alive).
     pub fn record_gone(&self, name: impl AsRef<[u8]>) -> Result<Position, InvalidMember> {
         let name = name.as_ref();
+        let position =
+            self.member(name, IGNORED).map(|it| self.record_only(Event::MemberLeave(it)));
         self.rejoiners().member(name, Membership::Gone, self.callbacks());
-        Ok(self.record_only(Event::MemberLeave(self.member(name, IGNORED)?)))
+        position
+    }
+
+    /// Records the whole set of live nodes, for an engine that reports sets instead of changes.
+    ///
+    /// Each node of the set is alive, and each other member of this run has failed, apart from the owner. A node of the file
+    /// that was no member in this run stays as it is. If a name comes twice, as with two incarnations of a node that has
+    /// restarted, its last address counts.
+    ///
+    /// Only changes are written, but each call takes time for all nodes.
+    ///
+    /// ```
+    /// let log = snapshot_io::Snapshotter::in_memory();
+    /// log.record_members([("web-1", "10.0.0.1:7946"), ("web-2", "10.0.0.2:7946")])?;
+    /// log.record_members([("web-1", "10.0.0.1:7946")])?;
+    /// assert_eq!(log.rejoin_candidates(9)[1].to_string(), "web-2 at 10.0.0.2:7946 (failed)");
+    /// # Ok::<(), snapshot_io::InvalidMember>(())
+    /// ```
+    ///
+    /// # Errors
+    /// The [`InvalidMember`] of the first node that [`record_alive`](Self::record_alive) would refuse. All other nodes are
+    /// recorded.
+    pub fn record_members<'a>(
+        &self,
+        live: impl IntoIterator<Item = (impl AsRef<[u8]>, impl Into<Address<'a>>)>,
+    ) -> Result<Position, InvalidMember> {
+        let live: Vec<(_, Address<'_>)> =
+            live.into_iter().map(|(name, addr)| (name, addr.into())).collect();
+        let mut names = HashSet::with_capacity(live.len());
+        let (mut events, mut refused) = (Vec::with_capacity(live.len()), None);
+        for (name, addr) in live.iter().rev().filter(|(name, _)| names.insert(name.as_ref())) {
+            match self.member(name.as_ref(), addr.as_bytes()) {
+                Ok(member) => events.push(Event::MemberJoin(member)),
+                Err(error) => refused = Some(error),
+            }
+        }
+        events.reverse();
+        let lost: Vec<_> = self.with_engine(|engine| {
+            let owner = engine.policy().identity.node().map(|name| name.as_bytes().to_vec());
+            let members = engine.members().map(|it| [it.name().as_bytes(), it.addr().as_bytes()]);
+            let is_lost = |name| !names.contains(name) && owner.as_deref() != Some(name);
+            members.filter(|[name, _]| is_lost(*name)).map(|it| it.map(<[u8]>::to_vec)).collect()
+        });
+        // The failures come last, so that a set that replaces all peers is no isolation.
+        let lost = lost.iter().filter_map(|[name, addr]| Member::new(name, addr).ok());
+        events.extend(lost.map(Event::MemberFailed));
+        let position = self.record_all(&events);
+        refused.map_or(Ok(position), Err)
     }
 
     /// Creates a member, and logs the loss of its event if it is invalid.

@@ -25,11 +25,12 @@ fn a_host_without_a_disk_can_leave_and_stop() {
 }
 
 #[test]
-fn a_close_ends_the_rejoin_and_a_drop_does_not() {
+fn a_close_and_a_drop_end_the_rejoin() {
     let (closed, dropped) = (Snapshotter::in_memory(), Snapshotter::in_memory());
     let rejoiners = [&closed, &dropped].map(|log| log.rejoin().with_seeds(["seed:1"]));
+    assert!(rejoiners.iter().all(|it| it.poll_timeout().is_some()));
     drop((closed.close(), dropped));
-    assert_eq!(rejoiners.map(|it| it.poll_contact().is_some()), [false, true]);
+    assert_eq!(rejoiners.map(|it| it.poll_contact().is_some()), [false; 2]);
 }
 
 /// Returns the messages of an error and of its causes.

@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use snapshot_io::{Address, Event, InvalidMember, Member, Snapshotter};
+use snapshot_io::sim::SimStorage;
+use snapshot_io::{Address, Event, Identity, InvalidMember, Member, Options, Snapshotter, State};
 
 /// Returns the nodes in the order of their names, and whether they have failed.
 fn nodes(log: &Snapshotter) -> Vec<(String, String, bool)> {
@@ -84,8 +85,6 @@ fn a_rejoiner_learns_of_recorded_members() {
     let rejoiner = log.rejoin();
     drop(log.rejoin());
     log.record_gone("a").unwrap();
-    assert_eq!(rejoiner.wanted(), 2);
-    rejoiner.run(|name, addr| log.record_alive(name, addr).is_ok());
     assert_eq!(rejoiner.wanted(), 0);
     log.record_failed("b").unwrap();
     assert_eq!(rejoiner.wanted(), 1, "it is tried again");
@@ -96,4 +95,31 @@ fn a_rejoiner_learns_of_recorded_members() {
     assert_eq!(rejoiner.wanted(), 2);
     log.record_all(&[Event::MemberUpdate(b), Event::MemberReap(c)]);
     assert_eq!(rejoiner.wanted(), 0);
+}
+
+#[test]
+fn a_set_fails_only_the_members_that_it_lacks() {
+    let options = Options::new().identity(Identity::of_node("own").unwrap());
+    let options = options.storage(SimStorage::new());
+    options.clone().open("/s").unwrap().0.record_alive("old", "h:9").unwrap();
+    let (log, _) = options.open("/s").unwrap();
+    let rejoiner = log.rejoin();
+    let check = |live: &[(&str, &str)], expect: &str, wanted| {
+        let result = log.record_members(live.iter().copied());
+        let shown = nodes(&log).into_iter().map(|(name, addr, has_failed)| {
+            format!("{}{name}@{addr}", if has_failed { "-" } else { "" })
+        });
+        assert_eq!((&*shown.collect::<Vec<_>>().join(" "), rejoiner.wanted()), (expect, wanted));
+        result
+    };
+    check(&[("own", "h:7"), ("a", "h:1"), ("b", "h:2")], "a@h:1 b@h:2 old@h:9", 1).unwrap();
+    // A node restarts, and its old incarnation disappears later. The same set again writes nothing.
+    let restart = || check(&[("a", "h:1"), ("a", "h:3"), ("b", "h:2")], "a@h:3 b@h:2 old@h:9", 1);
+    assert_eq!(restart().unwrap(), restart().unwrap());
+    log.record_alive("c", "h:4").unwrap();
+    log.record_gone("b").unwrap();
+    check(&[("\n", "h:1"), ("a", "no port"), ("old", "h:9")], "a@h:3 -c@h:4 old@h:9", 1)
+        .unwrap_err();
+    check(&[], "-a@h:3 -c@h:4 -old@h:9", 3).unwrap();
+    assert_eq!(log.with_state(State::len), 1, "the owner has not failed");
 }

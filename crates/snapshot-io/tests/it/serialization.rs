@@ -6,12 +6,12 @@ use std::time::Duration;
 use proptest::prelude::*;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use snapshot_io::engine::Membership;
 use snapshot_io::format::{Lines, Seal, SealFault};
 use snapshot_io::tools::{Mode, Record, Replay, Trust, replay};
 use snapshot_io::{
-    Addr, Cause, Coordinate, Durability, Event, Health, Identity, Member, Membership, Name,
-    OnForeignCluster, OwnedCandidate, Policy, Recovery, Report, Snapshotter, State, Text,
-    UnixMillis, Warning,
+    Addr, Cause, Coordinate, Durability, Event, Health, Identity, Member, Name, OnForeignCluster,
+    OwnedCandidate, Policy, Recovery, Report, Snapshotter, State, Text, UnixMillis, Warning,
 };
 use test_support::snapshots::sealed_at;
 
@@ -121,6 +121,7 @@ fn a_policy_has_its_released_form_unless_it_fails_missing_nodes() {
     );
     let mut policy = Policy::default();
     (policy.flush_interval, policy.max_clock) = (Duration::from_millis(500), (1 << 48).into());
+    policy.failed_retention = Duration::from_secs(72 * 3600);
     check(&policy, JSON);
     let levels = [Durability::Always, Durability::Os, policy.durability];
     for durability in levels {

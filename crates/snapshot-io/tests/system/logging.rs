@@ -182,3 +182,16 @@ fn a_logger_that_panics_shows_in_the_health() {
         log.durable(log.record(join("a"))).wait(DEADLINE).unwrap();
     });
 }
+
+#[test]
+fn an_empty_seed_is_skipped_with_a_line() {
+    with_logger("an_empty_seed_is_skipped_with_a_line", |disk| {
+        let log = open(disk);
+        let rejoiner = log.rejoin().with_seeds("10.0.0.1:1, 10.0.0.2:1, ".split(','));
+        let contacts: Vec<_> = std::iter::from_fn(|| rejoiner.poll_contact()).collect();
+        let addrs: Vec<_> =
+            contacts.iter().map(|it| it.socket_addr().unwrap().to_string()).collect();
+        assert_eq!(addrs, ["10.0.0.1:1", "10.0.0.2:1"]);
+        assert!(next_lines(1)[0].starts_with("WARN an empty seed is skipped"));
+    });
+}

@@ -1,7 +1,6 @@
 //! Nodes that went while the host was off, with real files and threads.
 
 use std::path::Path;
-use std::thread;
 use std::time::Duration;
 
 use snapshot_io::tools::OsStorage;
@@ -36,15 +35,7 @@ fn missing_nodes_fail_without_a_further_event() {
     let options = with_rule(Duration::from_millis(50)).check_interval(Duration::ZERO);
     let (log, _) = options.max_failed(10).open(&path).unwrap();
     log.compact().wait(DEADLINE).unwrap();
-    let rejoiner = log.rejoin();
-    thread::scope(|scope| {
-        scope.spawn(|| rejoiner.run(|_, _| false));
-        log.record_alive("peer", ADDR).unwrap();
-        let has_failed = || log.with_state(State::len) == 2 && rejoiner.wanted() == 10;
-        let has_failed = test_support::holds_within(DEADLINE, has_failed);
-        rejoiner.cancel();
-        assert!(has_failed, "{:?} and {rejoiner:?}", log.with_state(State::len));
-    });
+    log.record_alive("peer", ADDR).unwrap();
     wait_until("the file has the failures", || read_at(&path).alive.len() == 2);
     log.close().wait(DEADLINE).unwrap();
     let file = read_at(&path);

@@ -19,16 +19,14 @@ pub(super) fn missing(bench: &Bench) -> Outcome<Results> {
         let measure = |how: &str| {
             fs::copy(&file, &log)?;
             let figures = subprocess::run("missing", &[&how, &nodes.to_string(), &log])?;
-            let [time, peak, after, longest] =
-                ["seconds", "peak_bytes", "bytes_after", "longest"].map(|it| figures.value(it));
-            Ok([time?, peak?, after?, longest?])
+            let [time, peak, after] =
+                ["seconds", "peak_bytes", "bytes_after"].map(|it| figures.value(it));
+            Ok([time?, peak?, after?])
         };
-        let [[time, peak, after, longest], by_hand, [all_time, _, _, all_longest]] =
-            interleaved::measure(
-                bench.rounds(),
-                [&mut || measure("rule"), &mut || measure("by-hand"), &mut || measure("rejoiner")],
-            )?;
-        let [hand_time, hand_peak, hand_after, _] = by_hand;
+        let [[time, peak, after], [hand_time, hand_peak, hand_after]] = interleaved::measure(
+            bench.rounds(),
+            [&mut || measure("rule"), &mut || measure("by-hand")],
+        )?;
         let score = |what: &str, unit: Unit, ours: Samples, (name, other), goal| Score {
             what: format!("{words} missing nodes: {what}"),
             reached: Unit::Times.of(ours.over(&other)),
@@ -36,19 +34,11 @@ pub(super) fn missing(bench: &Bench) -> Outcome<Results> {
             baseline: Some((name, unit.of(other))),
             goal: Goal::AtMost(goal),
         };
-        let (hand, alone) = ("by `record_failed`", "without one");
+        let hand = "by `record_failed`";
         scores.extend([
-            score("failed and synced", Unit::Seconds, time.clone(), (hand, hand_time), 3.0),
+            score("failed and synced", Unit::Seconds, time, (hand, hand_time), 3.0),
             score("peak memory", Unit::Bytes, peak, (hand, hand_peak), 2.0),
             score("memory afterwards", Unit::Bytes, after, (hand, hand_after), 1.2),
-            score("failed in a rejoiner, too", Unit::Seconds, all_time, (alone, time), 5.0),
-            score(
-                "longest `record`, with a rejoiner",
-                Unit::Seconds,
-                all_longest,
-                (alone, longest),
-                5.0,
-            ),
         ]);
     }
     Ok(scores.into())

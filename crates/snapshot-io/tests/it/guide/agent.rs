@@ -1,50 +1,34 @@
 use std::error::Error;
 use std::path::Path;
-use std::sync::{Arc, mpsc};
 use std::time::Duration;
-use std::{env, io, iter, thread};
+use std::{env, io, thread};
 
-use snapshot_io::{Event, Identity, LamportClock, Options, Rejoiner, Snapshotter};
+use snapshot_io::{Event, Identity, Options};
 
 fn main() -> Result<(), Box<dyn Error>> {
     tracing_subscriber::fmt().with_writer(io::stderr).init();
-    let path = env::args_os().nth(1).ok_or("usage: agent SNAPSHOT")?;
-    run(Path::new(&path))
+    run(env::args_os().nth(1).ok_or("usage: agent SNAPSHOT")?.as_ref())
 }
 
 fn run(path: &Path) -> Result<(), Box<dyn Error>> {
     let identity = Identity::of_node("web-1")?.in_cluster("prod")?;
     let (log, _) = Options::new().identity(identity).open(path)?;
-    let (engine, events) = Engine::start(log.member_clock());
-    let (rejoiner, run_again) = rejoin(&log, Arc::clone(&engine));
-    let mut is_alone = false;
+    let (mut engine, events) = Engine::start(log.member_clock());
+    let rejoiner = log.rejoin().with_seeds(["10.0.0.9:7946"]);
+    thread::spawn(move || rejoiner.run(|_name, addr| engine.contact(addr)));
     for event in events {
-        if matches!(event, Heard::Joined(..)) {
-            is_alone = false;
-        }
-        let is_loss = matches!(event, Heard::Failed(_) | Heard::Left(_));
-        record(&log, event);
-        if is_loss {
-            // Call `alone` once for each isolation, however many losses are still queued.
-            if !is_alone && !engine.has_peers() {
-                is_alone = true;
-                rejoiner.alone();
+        match event {
+            Heard::Joined(name, addr) => _ = log.record_alive(name, addr),
+            Heard::Failed(name) => _ = log.record_failed(name),
+            Heard::Left(name) => _ = log.record_gone(name),
+            Heard::User(time) if log.is_old_event(time) => {}
+            Heard::User(time) => {
+                let position = log.record(Event::User(time.into()));
+                // If the disk fails, the library logs that, and this agent continues.
+                _ = log.written(position).wait(Duration::from_secs(5));
+                println!("handles event {time}");
             }
-            run_again();
         }
     }
     Ok(log.close().wait(Duration::from_secs(5))?)
-}
-
-fn record(log: &Snapshotter, event: Heard) {
-    match event {
-        Heard::Joined(name, addr) => _ = log.record_alive(name, addr),
-        Heard::Failed(name) => _ = log.record_failed(name),
-        Heard::Left(name) => _ = log.record_gone(name),
-        Heard::User(time) if log.is_old_event(time) => {}
-        Heard::User(time) => {
-            log.record(Event::User(time.into()));
-            println!("handles event {time}");
-        }
-    }
 }

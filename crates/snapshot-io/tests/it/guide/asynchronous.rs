@@ -1,19 +1,19 @@
-use std::error::Error;
-use std::time::Duration;
+use std::sync::Arc;
 
 use snapshot_io::Snapshotter;
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-/// Contacts the nodes of the file and the seeds in a task, which ends at the latest with the snapshot.
-pub fn rejoin<F>(log: &Snapshotter, seeds: &[String], contact: fn(String) -> F) -> JoinHandle<()>
-where
-    F: Future<Output = bool> + Send + 'static,
-{
-    let rejoiner = log.rejoin().with_seeds(seeds);
-    tokio::spawn(async move { rejoiner.run_async(|_name, addr| contact(addr), sleep).await })
+pub trait Engine: Send + Sync + 'static {
+    fn contact(&self, addr: &str) -> impl Future<Output = bool> + Send;
 }
 
-pub async fn shut_down(log: Snapshotter) -> Result<(), Box<dyn Error>> {
-    Ok(timeout(Duration::from_secs(5), log.close()).await??)
+/// Dials in a task, which ends with the snapshot.
+pub fn rejoin(log: &Snapshotter, seeds: &[String], engine: Arc<impl Engine>) -> JoinHandle<()> {
+    let rejoiner = log.rejoin().with_seeds(seeds);
+    let contact = move |_name, addr: String| {
+        let engine = Arc::clone(&engine);
+        async move { engine.contact(&addr).await }
+    };
+    tokio::spawn(async move { rejoiner.run_async(contact, sleep).await })
 }

@@ -1,14 +1,12 @@
-//! Compiles and runs the code of EMBEDDING.md: each file beside this one, but for `isolations.rs`, has exactly the text of
-//! a page, and one more block is in the tests of cluster-guard.
+//! Compiles and runs the code of EMBEDDING.md: each file beside this one has exactly the text of a block.
 #![expect(unreachable_pub, reason = "the page shows functions as a host's crate has them")]
 
 /// The program of the page. It is included, so that this module can call its private functions.
 #[expect(clippy::print_stdout, reason = "the page has a program, no library")]
-#[expect(clippy::needless_pass_by_value, reason = "an engine passes its events by value")]
 #[expect(dead_code, reason = "its `main` reads the arguments of the process")]
 mod agent {
     include!("agent.rs");
-    include!("agent_rejoin.rs");
+    include!("agent_engine.rs");
 
     /// Runs the program, and returns the error that it prints.
     pub(super) fn main_with(path: &str) -> Result<(), String> {
@@ -21,41 +19,28 @@ mod asynchronous;
 #[path = "agent.rs"]
 mod formatted;
 #[cfg(rustfmt)]
-#[path = "agent_rejoin.rs"]
-mod formatted_rejoin;
-mod ids;
-mod isolations;
+#[path = "agent_engine.rs"]
+mod formatted_engine;
 mod leave;
-mod metrics;
-mod pass_on;
 mod power;
-#[expect(clippy::print_stderr, reason = "the page has a program, no library")]
+#[path = "../../../examples/reopen.rs"]
+#[expect(dead_code, reason = "its `main` is for `cargo run`")]
 mod reopen;
-mod sets;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Durability, Options, Snapshotter};
+use snapshot_io::{Options, Snapshotter};
 use test_support::temporary;
 
 use crate::common::{DEADLINE, child};
 
 /// The files with the blocks of the page.
-const BLOCKS: [&str; 9] = [
-    include_str!("asynchronous.rs"),
-    include_str!("ids.rs"),
-    include_str!("leave.rs"),
-    include_str!("metrics.rs"),
-    include_str!("pass_on.rs"),
-    include_str!("power.rs"),
-    include_str!("reopen.rs"),
-    include_str!("sets.rs"),
-    include_str!("../../../../cluster-guard/tests/it/guide/agent.rs"),
-];
+const BLOCKS: [&str; 3] =
+    [include_str!("asynchronous.rs"), include_str!("leave.rs"), include_str!("power.rs")];
 
 fn page() -> String {
     fs::read_to_string(root().join("crates/snapshot-io/EMBEDDING.md")).unwrap()
@@ -77,8 +62,8 @@ fn the_page_shows_code_that_runs() {
     let program = blocks(&page, "\n```rust agent\n").join("\n");
     assert_eq!(
         program,
-        [include_str!("agent.rs"), include_str!("agent_rejoin.rs")].join("\n"),
-        "the program differs from tests/it/guide/agent.rs and agent_rejoin.rs"
+        [include_str!("agent.rs"), include_str!("agent_engine.rs")].join("\n"),
+        "the program differs from tests/it/guide/agent.rs and agent_engine.rs"
     );
     let others = blocks(&page, "\n```rust\n");
     for block in &others {
@@ -96,13 +81,8 @@ fn the_page_shows_code_that_runs() {
 fn the_page_names_other_files_by_paths_that_exist() {
     let page = page();
     assert!(!page.contains("]("), "the page has a link");
-    // A reference to a heading of the page itself works in both places.
-    for (_, target) in page.lines().filter_map(|line| line.strip_prefix('[')?.split_once("]: ")) {
-        let anchor = |heading: &str| heading.to_lowercase().replace('.', "").replace(' ', "-");
-        let mut headings = page.lines().filter_map(|line| line.strip_prefix("## "));
-        assert!(headings.any(|it| format!("#{}", anchor(it)) == target), "{target}");
-    }
-    let is_path = |text: &&str| text.starts_with("docs/") || text.starts_with("crates/");
+    let is_path =
+        |text: &&str| ["docs/", "crates/", "examples/"].iter().any(|it| text.starts_with(it));
     let paths: Vec<_> = page.split('`').filter(is_path).collect();
     assert!(paths.len() > 5, "{paths:?}");
     for path in paths {
@@ -120,47 +100,29 @@ fn the_page_adds_each_crate_before_it_uses_it() {
 }
 
 #[test]
-fn an_engine_that_dials_by_id_finds_every_peer_and_seed_again() {
-    let (_dir, path) = temporary("serf.snapshot");
-    // Ids of newlines, spaces and zeros are among them.
-    let peers: BTreeSet<ids::Id> = (0..=255).map(|byte| [byte; 32]).collect();
-    let (log, _) = Options::new().open(&path).unwrap();
-    for id in &peers {
-        log.record_alive(ids::name_of(id), ids::address_of(id)).unwrap();
-    }
-    drop(log);
+fn the_page_and_its_agent_are_short() {
+    let (words, lines) = (page().split_whitespace().count(), code_lines(include_str!("agent.rs")));
+    assert!(words <= 3000 && lines <= 20, "{words} words, and an agent of {lines} lines");
+}
 
-    let (log, recovery) = Options::new().open(&path).unwrap();
-    assert_eq!((recovery.alive, recovery.report.findings_total), (256, 0));
-    let seed = std::array::from_fn(|at| u8::try_from(at * 7).unwrap());
-    let rejoiner = log.rejoin().with_seeds([ids::address_of(&seed)]);
-    let mut dialled = BTreeSet::new();
-    rejoiner.run(|_, address| {
-        let id = ids::id_at(address).unwrap();
-        dialled.insert(id);
-        log.record_alive(ids::name_of(&id), address).is_ok()
-    });
-    assert_eq!(dialled, peers.into_iter().chain([seed]).collect());
-    assert_eq!(["10.0.0.1:1", "0a.invalid:1", "ää.invalid:1"].map(ids::id_at), [None; 3]);
+/// Counts the lines that are no imports, comments or brackets.
+fn code_lines(code: &str) -> usize {
+    let lines = code.lines().map(str::trim).filter(|line| line.contains(char::is_alphabetic));
+    lines.filter(|line| !line.starts_with("use ") && !line.starts_with("//")).count()
 }
 
 #[test]
-fn a_rolling_restart_of_an_engine_that_publishes_sets_keeps_every_node() {
-    let (log, mut last) = (Snapshotter::in_memory(), BTreeMap::new());
-    // Each incarnation has a lower port than the one before.
-    let node =
-        |name: &str, run: u16| (name.to_owned(), run.into(), ([10, 0, 0, 1], 9 - run).into());
-    let mut check = |live: &[(&str, u16)], expect: [&str; 2]| {
-        let live = live.iter().chain(&[("\n", 1)]).map(|&(name, run)| node(name, run));
-        assert_eq!(sets::record_set(&log, &mut last, live.collect()).len(), 1);
-        let found: BTreeSet<_> = log.rejoin_candidates(9).iter().map(ToString::to_string).collect();
-        assert_eq!(Vec::from_iter(found), expect);
-    };
-    check(&[("a", 1), ("b", 1)], ["a at 10.0.0.1:8", "b at 10.0.0.1:8"]);
-    check(&[("a", 2), ("a", 1), ("b", 1)], ["a at 10.0.0.1:7", "b at 10.0.0.1:8"]);
-    check(&[("a", 2), ("b", 1), ("b", 2)], ["a at 10.0.0.1:7", "b at 10.0.0.1:7"]);
-    check(&[("a", 2), ("b", 2)], ["a at 10.0.0.1:7", "b at 10.0.0.1:7"]);
-    check(&[("a", 2)], ["a at 10.0.0.1:7", "b at 10.0.0.1:7 (failed)"]);
+fn an_engine_that_dials_by_id_gets_its_peers_and_seeds_back() {
+    let (_dir, path) = temporary("serf.snapshot");
+    let [peer, seed] = ["0a", "20"].map(|byte| format!("{}.invalid:1", byte.repeat(32)));
+    Options::new().open(&path).unwrap().0.record_alive("0a".repeat(32), &peer).unwrap();
+    let (log, _) = Options::new().open(&path).unwrap();
+    let rejoiner = log.rejoin().with_seeds([&seed]);
+    let contacts = [(); 2].map(|()| rejoiner.poll_contact().unwrap());
+    assert_eq!(
+        contacts.each_ref().map(|it| (it.addr(), it.socket_addr())),
+        [(&*peer, None), (&*seed, None)]
+    );
 }
 
 #[test]
@@ -173,18 +135,16 @@ fn the_program_finds_its_cluster_again() {
         let child =
             child::command("guide::the_program_finds_its_cluster_again", path.to_str().unwrap());
         let said = child::passed(&{ child }.output().unwrap());
-        let of_agent =
-            |line: &&str| ["joins", "handles", "finds"].iter().any(|it| line.starts_with(it));
+        let of_agent = |line: &&str| line.starts_with("joins") || line.starts_with("handles");
         said.lines().filter(of_agent).map(str::to_owned).collect::<Vec<_>>()
     };
-    // The first life has met web-2 after its start, so only `alone` makes it look for that node.
-    let found = "finds web-2 again";
-    assert_eq!(life(), ["joins at 10.0.0.9:7946, at Lamport time 2", "handles event 41", found]);
+    // A life ends only when it has dialled web-2 again, which the first one meets after its start.
+    assert_eq!(life(), ["joins at 10.0.0.9:7946, at Lamport time 2", "handles event 41"]);
     let again = life();
     assert!(again[0].starts_with("joins at 10.0.0.2:7946, at Lamport time "), "{again:?}");
-    assert_eq!(again[1..], [found], "it has handled the event");
+    assert_eq!(again.len(), 1, "it has handled the event");
     let (log, recovery) = Options::new().open(&path).unwrap();
-    assert_eq!((recovery.alive, log.rejoin_candidates(9).len()), (1, 2));
+    assert_eq!((recovery.alive, log.rejoin_candidates(9).len()), (1, 1));
     drop(log);
     fs::write(&path, "alive: web-1 10.0.0.1:7946\n").unwrap();
     assert!(life()[0].starts_with("joins at 10.0.0.9:7946"), "its file has only itself");
@@ -301,51 +261,23 @@ fn another_thread_reopens_a_snapshot_that_a_second_agent_has_written() {
     assert_eq!(options.open(path).unwrap().1.alive, 2);
 }
 
+impl asynchronous::Engine for tokio::sync::mpsc::Sender<String> {
+    async fn contact(&self, addr: &str) -> bool {
+        self.send(addr.to_owned()).await.is_ok()
+    }
+}
+
 #[tokio::test]
-async fn the_asynchronous_agent_recovers_after_a_restart() {
+async fn the_asynchronous_agent_dials_with_its_engine_until_the_close() {
+    test_support::watch();
     let (_dir, path) = temporary("serf.snapshot");
-    for alive in [0, 1] {
-        let (log, recovery) = Options::new().open(&path).unwrap();
-        assert_eq!(recovery.alive, alive);
-        let task = asynchronous::rejoin(&log, &["10.0.0.9:7946".into()], |_| async { false });
+    for first in ["10.0.0.9:7946", "10.0.0.2:7946"] {
+        let (log, _) = Options::new().open(&path).unwrap();
+        let (engine, mut dialled) = tokio::sync::mpsc::channel(1);
+        let task = asynchronous::rejoin(&log, &["10.0.0.9:7946".into()], Arc::new(engine));
+        assert_eq!(dialled.recv().await.unwrap(), first);
         log.record_alive("web-2", "10.0.0.2:7946").unwrap();
-        asynchronous::shut_down(log).await.unwrap();
+        log.close().await.unwrap();
         task.await.unwrap();
     }
-}
-
-#[test]
-fn every_counter_has_a_metric() {
-    let dir = tempfile::tempdir().unwrap();
-    let options = Options::new().durability(Durability::Always);
-    let (log, _) = options.open(dir.path().join("serf.snapshot")).unwrap();
-    log.record_alive("web-2", "10.0.0.2:7946").unwrap();
-    log.sync().wait(Duration::from_secs(5)).unwrap();
-    let text = metrics::metrics(&log);
-    for line in ["snapshot_healthy 1", "snapshot_durable 1", "snapshot_records_total 1"] {
-        assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
-    }
-    let stats = serde_json::to_value(log.stats()).unwrap();
-    let fields = stats.as_object().unwrap();
-    assert!(fields.len() >= 10);
-    for name in fields.keys() {
-        assert!(text.contains(&format!("snapshot_{name}")), "{name} is missing");
-    }
-}
-
-#[test]
-fn events_are_recorded_and_passed_on_until_the_application_ends() {
-    let log = Snapshotter::in_memory();
-    let pass = |times: [u64; 2], application| {
-        let (engine, events) = std::sync::mpsc::channel();
-        times.into_iter().try_for_each(|time| engine.send(time)).unwrap();
-        drop(engine);
-        pass_on::pass_on(&log, events, application);
-        log.clocks().event_clock.0
-    };
-    let (application, heard) = std::sync::mpsc::channel();
-    assert_eq!(pass([2, 1], &application), 2);
-    assert_eq!(heard.try_iter().collect::<Vec<_>>(), [2, 1]);
-    drop(heard);
-    assert_eq!(pass([3, 4], &application), 3);
 }

@@ -153,7 +153,9 @@ fn failed_nodes_do_not_expire_during_an_outage() {
     let (mut second, _) = Stepper::open(&options().storage(storage.clone()), PATH, later).unwrap();
     record_durably(&mut second, &[Event::MemberUpdate(member("me", "10.0.0.2:7946"))]);
     assert_eq!(candidates(&mut second), [("b 10.0.0.1:7946".to_owned(), true)]);
-    // Another node is alive, so the failed one has expired.
+    // Another node has been alive for an hour, so the failed one has expired.
+    record_durably(&mut second, &[join("c")]);
+    second.advance(Duration::from_secs(3600));
     record_durably(&mut second, &[join("c")]);
     assert_eq!(candidates(&mut second), [("c 10.0.0.1:7946".to_owned(), false)]);
     assert!(read(&storage.contents(PATH).unwrap()).failed.is_empty());
