@@ -70,9 +70,8 @@
 //!
 //! # Why not `Rejoin`
 //!
-//! [`Rejoin`](snapshot_engine::Rejoin) gets its nodes once, from a snapshot, and their addresses never change. A guard
-//! runs for months, in which nodes come, move and are forgotten. It also checks a node between the first contact and the
-//! join, and joins one node at a time. The limits and the back-off are the same.
+//! [`Rejoin`](snapshot_engine::Rejoin) relies on the gossip engine to refuse the nodes of other clusters. A guard checks a
+//! node itself, between the first contact and the join, and joins one node at a time.
 #![no_std]
 #![forbid(unsafe_code)]
 

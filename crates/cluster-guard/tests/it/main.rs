@@ -6,10 +6,10 @@ mod common;
 
 mod file;
 mod guard;
-mod guide;
 mod load;
 mod manual;
 mod raft;
+mod readme;
 mod record;
 mod rules;
 mod runner;

@@ -1,22 +1,22 @@
-//! Compiles and runs the code of crates/snapshot-io/EMBEDDING.md that keeps an agent in its cluster.
-//!
-//! The tests of snapshot-io check that the page shows this code.
-#![expect(unreachable_pub, reason = "the page shows functions as a host's crate has them")]
-
-mod agent;
+//! Runs a guard with the settings of the README, beside an engine with ids.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 
-use cluster_guard::{Agents, Journal, Member, Members, Notice, OwnList, Record, State};
+use cluster_guard::{
+    Agents, Encryption, Handle, Journal, Member, Members, Notice, OwnList, Pool, Record, Run,
+    Runner, Settings, State,
+};
 
 /// The gossip engine of the node `a`, whose only peer is `b`.
 #[derive(Debug)]
-pub struct Engine {
+struct Engine {
+    /// The id of the node that answers at the address of `b`.
+    id_there: &'static str,
     knows_b: Arc<AtomicBool>,
-    joined: Mutex<Sender<SocketAddr>>,
+    joined: Mutex<Sender<Result<SocketAddr, String>>>,
 }
 
 impl Agents for Engine {
@@ -27,11 +27,12 @@ impl Agents for Engine {
     }
 
     fn ask(&self, addr: SocketAddr) -> Option<Members> {
-        (addr == member("b").addr).then(|| [member("b")].into_iter().collect())
+        let there = Member { id: Some(self.id_there.to_owned()), ..member("b") };
+        (addr == there.addr).then(|| [there].into_iter().collect())
     }
 
     fn join(&self, addr: SocketAddr) -> bool {
-        self.joined.lock().unwrap().send(addr).unwrap();
+        self.joined.lock().unwrap().send(Ok(addr)).unwrap();
         true
     }
 }
@@ -40,15 +41,15 @@ fn member(name: &str) -> Member {
     Member {
         name: name.into(),
         addr: SocketAddr::from(([10, 0, 0, name.as_bytes()[0]], 7946)),
-        id: None,
+        id: Some(format!("id-{name}")),
         is_server: false,
         area: String::new(),
         state: State::Alive,
     }
 }
 
-/// Reports the number of nodes in each record.
-struct Reporter(Sender<usize>);
+/// Reports the number of nodes in each record, and each refusal.
+struct Reporter(Sender<usize>, Sender<Result<SocketAddr, String>>);
 
 impl Journal for Reporter {
     fn save(&mut self, record: &Record) {
@@ -57,22 +58,40 @@ impl Journal for Reporter {
 
     fn set_aside(&mut self) {}
 
-    fn notice(&mut self, _notice: &Notice) {}
+    fn notice(&mut self, notice: &Notice) {
+        if let Notice::Refused(refusal) = notice {
+            let _ = self.1.send(Err(format!("{:?}", refusal.reason)));
+        }
+    }
+}
+
+fn start(engine: Engine, mut journal: Reporter) -> Handle {
+    let settings = Settings { pool: Pool::Consul, encryption: Encryption::Off, trust_names: false };
+    let shown =
+        format!("{settings:?}").replace("Consul", "Pool::Consul").replace("Off", "Encryption::Off");
+    assert!(include_str!("../../README.md").contains(&shown));
+    let runner = Runner::new(settings, Run::default(), Record::default());
+    let handle = runner.handle();
+    std::thread::spawn(move || runner.run(engine, &mut journal));
+    handle
 }
 
 #[test]
-fn a_lost_member_is_joined_again() {
+fn a_lost_member_is_joined_again_and_a_stranger_with_its_name_and_address_is_not() {
     test_support::watch();
-    let knows_b = Arc::new(AtomicBool::new(true));
-    let (joined, joins) = channel();
-    let (recorded, records) = channel();
-    let engine = Engine { knows_b: Arc::clone(&knows_b), joined: Mutex::new(joined) };
-    let handle = agent::guard(engine, Reporter(recorded));
-    assert_eq!(records.recv().unwrap(), 2);
-    knows_b.store(false, Ordering::SeqCst);
-    handle.members_changed();
-    assert_eq!(joins.recv().unwrap(), member("b").addr);
-    handle.stop();
-    // The guard ends, and with it its journal.
-    while records.recv().is_ok() {}
+    for (id_there, expect) in [("id-b", Ok(member("b").addr)), ("other", Err("OtherId".to_owned()))]
+    {
+        let knows_b = Arc::new(AtomicBool::new(true));
+        let ((joined, joins), (recorded, records)) = (channel(), channel());
+        let journal = Reporter(recorded, joined.clone());
+        let engine = Engine { id_there, knows_b: Arc::clone(&knows_b), joined: Mutex::new(joined) };
+        let handle = start(engine, journal);
+        assert_eq!(records.recv().unwrap(), 2);
+        knows_b.store(false, Ordering::SeqCst);
+        handle.members_changed();
+        assert_eq!(joins.recv().unwrap(), expect);
+        handle.stop();
+        // The guard ends, and with it its journal.
+        while records.recv().is_ok() {}
+    }
 }
