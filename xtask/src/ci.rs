@@ -10,7 +10,7 @@ use clap::builder::PossibleValuesParser;
 
 use self::Scope::{Full, Gate};
 use self::head_start::HeadStart;
-use crate::process::{cargo, run, rustup};
+use crate::process::{cargo, root, run, run_in, rustup};
 use crate::skip::{is_strict, skip_missing};
 use crate::{
     Outcome, bench, crash, demo, dist, docker, fuzz, instructions, interop, newcomer, package,
@@ -54,6 +54,12 @@ const ALONE: &[Step] = &[
         scope: Full,
         about: "the demo of the agent prints what its README shows",
         run: |_| demo::demo(false),
+    },
+    Step {
+        name: "chitchat",
+        scope: Full,
+        about: "the example for chitchat finds its cluster after each mishap",
+        run: chitchat,
     },
     Step {
         name: "tour",
@@ -293,6 +299,21 @@ fn agent(_: &Options) -> Outcome {
     run(&mut cargo(["test", "-p", "snapshot-agent", "--", "--skip", soak::TEST]))
 }
 
+/// The example has a workspace of its own, which the other steps do not reach.
+fn chitchat(_: &Options) -> Outcome {
+    let task = |args: &[&str]| {
+        let mut command = cargo(args.iter().copied());
+        run_in(
+            &root().join("examples/chitchat"),
+            command.env("CARGO_TARGET_DIR", root().join("target/chitchat")),
+        )
+    };
+    task(&["fmt", "--check"])?;
+    task(&["clippy", "--all-targets", "--", "-D", "warnings"])?;
+    // Its tests mostly wait.
+    task(&["test", "--", "--test-threads", "7"])
+}
+
 fn tour(_: &Options) -> Outcome {
     run(&mut cargo(readme::commands()?.quickstart.iter().map(String::as_str)))?;
     run(&mut cargo(readme::commands()?.tour.iter().map(String::as_str)))
@@ -364,7 +385,6 @@ mod tests {
     use cargo_metadata::MetadataCommand;
 
     use super::*;
-    use crate::process::root;
     use crate::{Task, parse};
 
     /// Checks the chosen steps, the seconds of fuzzing, and whether a release package is built early.
