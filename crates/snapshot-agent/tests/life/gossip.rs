@@ -1,7 +1,7 @@
 //! Talks to the gossip port of an agent without an engine.
 
 use std::io::{ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 
 use memberlist_core::proto::{
     EncryptionAlgorithm, Message, ProtoEncoder, PushNodeState, PushPull, SecretKey, State,
@@ -35,4 +35,11 @@ pub(crate) fn ask(agent: &Agent, question: &[u8]) -> Vec<u8> {
         assert_eq!(error.kind(), ErrorKind::ConnectionReset);
     }
     answer
+}
+
+/// Returns a port that accepts connections and never answers, and its address.
+pub(crate) fn silent_node() -> (TcpListener, String) {
+    let port = TcpListener::bind("127.0.0.1:0").unwrap();
+    let addr = port.local_addr().unwrap().to_string();
+    (port, addr)
 }

@@ -8,6 +8,7 @@ mod process;
 
 mod agent;
 mod contract;
+mod early;
 mod gossip;
 mod hostile_members;
 mod http;
