@@ -110,9 +110,10 @@ pub(crate) struct Config {
     /// Name for the HTTP endpoint besides `localhost` and IP addresses, for example that of a proxy; can be repeated.
     #[arg(long, env = "SNAPSHOT_AGENT_HTTP_NAME", value_name = "HOST", value_delimiter = ',')]
     pub(crate) http_name: Vec<String>,
-    /// File with a token that all POST requests must send as `Authorization: Bearer TOKEN`.
+    /// File with a token that requests must send as `Authorization: Bearer TOKEN`.
     ///
-    /// Without a token, POST requests are refused.
+    /// Only `GET /v1/health` and `GET /metrics` do not need it.
+    /// Without a token, POST requests are refused, and all users of this machine can read the members.
     /// The token can also be in the configuration file as `http-token`, or in the variable `SNAPSHOT_AGENT_HTTP_TOKEN`.
     #[arg(long, env = "SNAPSHOT_AGENT_HTTP_TOKEN_FILE", value_name = "PATH")]
     pub(crate) http_token_file: Option<PathBuf>,
@@ -177,7 +178,7 @@ pub(crate) enum LogFormat {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Endpoint(pub(crate) Option<SocketAddr>);
 
-/// The secret of clients that may change something.
+/// The secret of clients that may read the members and change something.
 #[derive(Clone)]
 pub(crate) struct Token(pub(crate) String);
 

@@ -1,4 +1,4 @@
-//! Decides which requests are answered: none of web pages, and changes only with the token.
+//! Decides which requests are answered: none of web pages, and most others only with the token.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -21,15 +21,17 @@ use crate::file::{SECRET_BYTES, read_text};
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum length of a body. An event or a query has at most 1 KiB, and JSON may escape each byte with six.
 const MAX_BODY: usize = 64 * 1024;
+/// The paths that probes and collectors of metrics read without the token. They show no name or address of another node.
+const OPEN_PATHS: [&str; 2] = ["/v1/health", "/metrics"];
 
 /// The rules for requests.
 #[derive(Clone, Debug)]
 pub(crate) struct Access {
     /// Names of the endpoint besides those of loopback.
     names: Vec<String>,
-    /// Needed by requests that change something.
+    /// Needed by all requests, apart from those that read [`OPEN_PATHS`].
     token: Option<Token>,
-    /// Whether such requests are answered if there is no token.
+    /// Whether requests that change something are answered if there is no token.
     is_insecure: bool,
 }
 
@@ -70,14 +72,15 @@ impl Access {
             );
             return Err(Failure(StatusCode::FORBIDDEN, message));
         }
+        let only_reads = request.method().is_safe();
         match &self.token {
-            _ if request.method().is_safe() => Ok(()),
+            _ if only_reads && OPEN_PATHS.contains(&request.uri().path()) => Ok(()),
             Some(token) if !has_token(headers, token) => {
                 let message = "this request needs the header `Authorization: Bearer TOKEN` with the agent's HTTP token";
                 Err(Failure(StatusCode::UNAUTHORIZED, message.to_owned()))
             }
             // All users of the machine can reach loopback.
-            None if !self.is_insecure => {
+            None if !only_reads && !self.is_insecure => {
                 let message = "this agent has no HTTP token, so it refuses all changes; start it with --http-token-file, or with --insecure to allow them for all users of this machine";
                 Err(Failure(StatusCode::FORBIDDEN, message.to_owned()))
             }
@@ -173,14 +176,14 @@ mod tests {
     }
 
     #[test]
-    fn only_changes_need_the_token() {
+    fn only_reading_an_open_path_needs_no_token() {
         let access = Access {
             names: Vec::new(),
             token: Some(Token("secret".to_owned())),
             is_insecure: true,
         };
         let status = |method: &str, value: Option<&str>| {
-            let mut request = Request::builder().method(method);
+            let mut request = Request::builder().method(method).uri("/v1/health");
             if let Some(value) = value {
                 request = request.header(header::AUTHORIZATION, value);
             }

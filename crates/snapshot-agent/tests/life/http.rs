@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::TcpStream;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::agent::{
     Agent, KEY_FILE, client, program, program_after, read, refused, without_secrets,
@@ -113,6 +113,34 @@ fn without_a_token_nothing_can_be_changed() {
 }
 
 #[test]
+fn a_token_protects_the_names_and_addresses_of_members() {
+    let dir = tempfile::tempdir().unwrap();
+    let peer = Agent::start("secret-name", &[]);
+    let mut command = program();
+    command.env("SNAPSHOT_AGENT_HTTP_TOKEN", "secret").args(["--name", "a", "--join", &peer.addr]);
+    command.arg("--snapshot").arg(dir.path().join("a"));
+    let a = Agent::run(command);
+    a.wait_for_join(&peer.name);
+    let get = |path: &str, token: &str| {
+        read(client().get(a.url(path)).header("Authorization", format!("Bearer {token}")).call())
+    };
+    let (status, members) = get("/v1/members", "secret");
+    assert!(status == 200 && members.contains(&peer.addr), "{status} {members}");
+    assert_eq!(get("/v1/members", "other").0, 401);
+    assert_eq!(read(client().head(a.url("/v1/members")).call()).0, 401);
+    // The answer for an unknown path lists all paths.
+    let unknown: Value = serde_json::from_str(&get("/", "secret").1).unwrap();
+    let paths = unknown["error"].as_str().unwrap().split([' ', ',']);
+    let mut open = Vec::new();
+    for path in paths.filter(|word| word.starts_with('/')) {
+        let (status, text) = a.get(path);
+        assert!(!text.contains(&peer.name) && !text.contains("127.0.0.1"), "{path}: {text}");
+        open.extend((status != 401).then_some((path, status)));
+    }
+    assert_eq!(open, [("/v1/health", 200), ("/metrics", 200)]);
+}
+
+#[test]
 fn a_token_protects_changes() {
     let dir = tempfile::tempdir().unwrap();
     let [file, config] = ["token", "agent.toml"].map(|name| dir.path().join(name));
@@ -132,7 +160,6 @@ fn a_token_protects_changes() {
         let authorized = |token| event().header("Authorization", token).send("{\"name\":\"n\"}");
         assert_eq!(read(authorized("Bearer other")).0, 401);
         assert_eq!(read(authorized("Bearer secret")).0, 200);
-        assert_eq!(a.get("/v1/members").0, 200);
     }
     let (code, message) = refused(program().args(["--http-token", "secret"]));
     assert!(code == Some(2) && message.contains("other users can read"), "{message}");
