@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use snapshot_io::{Identity, Member, Membership, Recovery};
 use tokio::net::TcpListener;
@@ -12,7 +12,7 @@ use tokio::sync::{Notify, OnceCell};
 use tokio::task::JoinHandle;
 use tracing::{error, info, warn};
 
-use crate::config::{Config, Foreign};
+use crate::config::Config;
 use crate::credentials::Credentials;
 use crate::delivery::Delivery;
 use crate::engine::{self, ContactError, Started};
@@ -125,9 +125,11 @@ async fn live(config: Config) -> Outcome {
 
 /// Returns the user events that earlier runs could not send, unless they were meant for another cluster.
 fn unsent_events(config: &Config, recovery: &Recovery) -> Outcome<EarlyFile> {
-    let mut file = EarlyFile::open(config.snapshot.as_deref())?;
-    if matches!(config.on_foreign_cluster, Foreign::SetAside) && recovery.kept_aside.is_some() {
-        file.take();
+    let date = SystemTime::now();
+    let Some(given) = &config.snapshot else { return Ok(EarlyFile::in_memory(date)) };
+    let mut file = EarlyFile::open(given, &recovery.path, date)?;
+    if snapshot::is_set_aside(recovery) {
+        file.discard("the snapshot belonged to another cluster");
     }
     Ok(file)
 }

@@ -55,7 +55,8 @@ pub(crate) async fn follow(agent: Arc<Agent>, events: Events, seen: LamportTime)
             Event::User(event) => {
                 let (time, name) = (event.ltime().into(), event.name().to_string());
                 let event = window::Event { time, name, payload: event.payload().to_vec() };
-                exchange::take(&agent, &[event]).await;
+                // An agent that is ending takes no more events.
+                let _ = exchange::take(&agent, &[event]).await;
             }
             // Gossip repeats a query for a while, also to an agent that has restarted.
             Event::Query(event) if u64::from(event.lamport_time()) <= seen.0 => {
@@ -87,15 +88,20 @@ fn answer(agent: &Agent, query: &str, start: Instant) -> Option<String> {
     }
 }
 
-/// Handles a user event that is new.
-pub(crate) fn user(agent: &Agent, time: u64, name: &str, payload: &[u8]) {
+/// Passes a new user event to the application, once the snapshot has everything up to `after`.
+pub(crate) fn deliver(
+    agent: &Agent,
+    time: u64,
+    name: &str,
+    payload: &[u8],
+    after: Option<Position>,
+) {
     let (payload, id) = event_id::split(payload);
-    let after = record(agent, Record::User(LamportTime(time)));
     if name == clock_announcer::NAME {
         return;
     }
     let payload = String::from_utf8_lossy(payload);
-    agent.delivery.send(&Line::User { ltime: time, name, payload }, Some(after));
+    agent.delivery.send(&Line::User { ltime: time, name, payload }, after);
     if let Some(id) = id {
         agent.answer_request(id, time);
     }

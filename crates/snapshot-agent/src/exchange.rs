@@ -33,10 +33,10 @@ use tracing::{debug, info};
 
 use self::cipher::Cipher;
 use self::early::Early;
-use self::early_file::EarlyFile;
+use self::early_file::{EarlyFile, Unsent};
 use self::load::Load;
 use self::port::{MARK, Stream};
-use self::window::{Event, Offer, Window};
+use self::window::{Event, Offer, Span, Window};
 use self::wire::{Batch, Hello, receive, send};
 use crate::credentials::Credentials;
 use crate::shared::Agent;
@@ -84,8 +84,6 @@ pub(crate) struct Exchange {
 pub(crate) enum Refusal {
     /// Other agents could miss events if there were more of them.
     Busy,
-    /// Too many events wait until the agent finds its cluster.
-    Alone,
     /// The event cannot be stored until the agent finds its cluster.
     Disk(io::Error),
     /// The agent is ending, and could not store the event or pass it on.
@@ -164,19 +162,18 @@ impl Exchange {
     }
 }
 
-/// Sends a new event to the cluster.
+/// Sends a new event to the cluster. If the event must wait for the cluster, returns the numbers of unsent events.
 pub(crate) async fn post(
     agent: &Agent,
     name: String,
     payload: Vec<u8>,
     coalesce: bool,
-) -> Result<(), Refusal> {
+) -> Result<Option<Unsent>, Refusal> {
     early::wait_for_cluster(agent).await;
     let stats = agent.engine.stats().await;
     agent.exchange.open_window()?.witness(stats.get_event_time());
-    if early::keep(agent, &name, &payload)? {
-        announce(agent).await;
-        return Ok(());
+    if let Some(unsent) = early::keep(agent, &name, &payload)? {
+        return Ok(Some(unsent));
     }
     if agent.exchange.load().is_full() {
         return Err(Refusal::Busy);
@@ -186,7 +183,7 @@ pub(crate) async fn post(
             return Err(Refusal::Busy);
         }
         let sent = agent.engine.user_event(name, payload, coalesce).await;
-        return sent.map_err(|error| Refusal::Engine(error.to_string()));
+        return sent.map(|()| None).map_err(|error| Refusal::Engine(error.to_string()));
     }
     {
         let mut window = agent.exchange.open_window()?;
@@ -194,17 +191,18 @@ pub(crate) async fn post(
         offer(agent, &mut window, &Event { time, name, payload });
     }
     announce(agent).await;
-    Ok(())
+    Ok(None)
 }
 
-/// Takes events from other agents. Those that are new are recorded and delivered.
-pub(crate) async fn take(agent: &Agent, events: &[Event]) {
-    let has_news = agent.exchange.open_window().is_ok_and(|mut window| {
+/// Takes events from other agents. Those that are new are recorded and delivered. Fails if the agent is ending.
+pub(crate) async fn take(agent: &Agent, events: &[Event]) -> io::Result<()> {
+    let has_news = agent.exchange.open_window().map(|mut window| {
         events.iter().filter(|event| offer(agent, &mut window, event)).count() > 0
     });
-    if has_news {
+    if has_news.map_err(|_| io::Error::other("the agent is ending"))? {
         announce(agent).await;
     }
+    Ok(())
 }
 
 /// Returns whether the event is new.
@@ -216,7 +214,8 @@ fn offer(agent: &Agent, window: &mut Window, event: &Event) -> bool {
         }
         Offer::New => {
             agent.exchange.load().add();
-            events::user(agent, event.time, &event.name, &event.payload);
+            let after = events::record(agent, Record::User(LamportTime(event.time)));
+            events::deliver(agent, event.time, &event.name, &event.payload, Some(after));
             true
         }
         Offer::Old => {
@@ -321,12 +320,12 @@ async fn peers(agent: &Agent, count: usize) -> Vec<SocketAddr> {
     others.map(|member| *member.node().address()).sample(&mut rand::rng(), count)
 }
 
-async fn limited(exchange: impl Future<Output = io::Result<()>>) -> io::Result<()> {
+async fn limited<T>(exchange: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     timeout(TIMEOUT, exchange).await?
 }
 
-/// Compares the events of this agent with those of another one, and sends and receives what is missing.
-async fn ask(agent: &Agent, addr: SocketAddr) -> io::Result<()> {
+/// Begins an exchange. Returns the connection, the span that this agent has sent, and the answer.
+async fn greet(agent: &Agent, addr: SocketAddr) -> io::Result<(Stream, Span, Hello)> {
     let (exchange, cipher) = (&agent.exchange, &agent.exchange.cipher);
     exchange.joined().await;
     let mut peer = TokioTcp::new().connect(addr).await?;
@@ -334,7 +333,14 @@ async fn ask(agent: &Agent, addr: SocketAddr) -> io::Result<()> {
     peer.write_all(&[MARK]).await?;
     let hello = Hello { span: own, label: exchange.label.clone(), digest: Vec::new() };
     send::<Hello>(&mut peer, cipher, hello.encode()).await?;
-    let theirs: Hello = receive(&mut peer, cipher).await?;
+    let theirs = receive(&mut peer, cipher).await?;
+    Ok((peer, own, theirs))
+}
+
+/// Compares the events of this agent with those of another one, and sends and receives what is missing.
+async fn ask(agent: &Agent, addr: SocketAddr) -> io::Result<()> {
+    let (exchange, cipher) = (&agent.exchange, &agent.exchange.cipher);
+    let (mut peer, own, theirs) = greet(agent, addr).await?;
     let span = own.common(theirs.span);
     let (batch, is_equal) = {
         let window = exchange.window();
@@ -345,12 +351,12 @@ async fn ask(agent: &Agent, addr: SocketAddr) -> io::Result<()> {
     send::<Batch>(&mut peer, cipher, batch).await?;
     witness(agent, theirs.span.clock).await;
     if !is_equal {
-        take(agent, &receive::<Batch>(&mut peer, cipher).await?.events).await;
+        take(agent, &receive::<Batch>(&mut peer, cipher).await?.events).await?;
     }
     Ok(())
 }
 
-/// Does the part of the other agent in [`ask`].
+/// Does the part of the other agent in [`ask`], or confirms [early events](early).
 async fn answer(agent: &Agent, mut peer: Stream) -> io::Result<()> {
     let (exchange, cipher) = (&agent.exchange, &agent.exchange.cipher);
     peer.read_exact(&mut [0]).await?;
@@ -367,7 +373,11 @@ async fn answer(agent: &Agent, mut peer: Stream) -> io::Result<()> {
     send::<Hello>(&mut peer, cipher, hello.encode()).await?;
     let batch: Batch = receive(&mut peer, cipher).await?;
     witness(agent, theirs.span.clock).await;
-    if batch.digest != digest {
+    if batch.digest.is_empty() {
+        // The sender deletes its early events after this answer, so they are taken first.
+        take(agent, &batch.events).await?;
+        send::<Batch>(&mut peer, cipher, Batch::encode(&[], [])).await?;
+    } else if batch.digest != digest {
         let missing = {
             let known: BTreeSet<&Event> = batch.events.iter().collect();
             let window = exchange.window();
@@ -375,7 +385,7 @@ async fn answer(agent: &Agent, mut peer: Stream) -> io::Result<()> {
             Batch::encode(&[], events.into_iter().filter(|event| !known.contains(event)))
         };
         send::<Batch>(&mut peer, cipher, missing).await?;
-        take(agent, &batch.events).await;
+        take(agent, &batch.events).await?;
     }
     Ok(())
 }

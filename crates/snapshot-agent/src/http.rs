@@ -64,10 +64,6 @@ impl From<Refusal> for Failure {
                 let message = "the cluster has too many new events; send it again later";
                 return Self(StatusCode::TOO_MANY_REQUESTS, message.to_owned());
             }
-            Refusal::Alone => format!(
-                "{} events already wait until this agent finds its cluster; start a node of --join or of the snapshot, or start this agent without these nodes",
-                exchange::early::MAX
-            ),
             Refusal::Disk(error) => format!(
                 "this agent has not found its cluster yet, and cannot store the event: {error}; send it again later"
             ),
@@ -187,19 +183,18 @@ async fn event(State(agent): Shared, body: Body<NewEvent>) -> Result<Json<Value>
     posted().insert(id, answer);
     let payload = event_id::append(payload.as_bytes(), id);
     let sent = exchange::post(&agent, name, payload, coalesce).await;
-    let time = match sent {
-        Ok(()) => tokio::time::timeout(TIMEOUT, time).await.ok().and_then(Result::ok),
-        Err(refusal) => {
-            posted().remove(&id);
-            return Err(refusal.into());
-        }
-    };
+    let unsent = sent.inspect_err(|_| _ = posted().remove(&id))?;
+    let time = tokio::time::timeout(TIMEOUT, time).await.ok().and_then(Result::ok);
     posted().remove(&id);
     let late = || {
         let message = "the event was sent but not confirmed in time; do not send it again";
         Failure(StatusCode::GATEWAY_TIMEOUT, message.to_owned())
     };
-    Ok(Json(json!({ "ltime": time.ok_or_else(late)? })))
+    let mut answer = json!({ "ltime": time.ok_or_else(late)? });
+    if let Some(unsent) = unsent {
+        answer["unsent"] = json!(unsent);
+    }
+    Ok(Json(answer))
 }
 
 #[derive(Deserialize)]

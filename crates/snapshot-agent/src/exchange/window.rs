@@ -43,6 +43,11 @@ impl Span {
         let clock = self.clock.max(other.clock);
         Self { after: self.after.max(other.after).max(clock.saturating_sub(LEN)), clock }
     }
+
+    /// Returns whether a window with this span ignores events with this time.
+    pub(crate) const fn is_old(self, time: u64) -> bool {
+        time <= self.after || time.saturating_add(LEN) < self.clock
+    }
 }
 
 #[derive(Debug)]
@@ -88,16 +93,9 @@ impl Window {
         is_later
     }
 
-    /// Advances the clock by this number of new events, and returns the time of the first one.
-    pub(crate) fn reserve(&mut self, count: u64) -> u64 {
-        let first = self.span.clock;
-        self.witness(first.saturating_add(count));
-        first
-    }
-
     pub(crate) fn insert(&mut self, event: Event) -> Offer {
         let time = event.time;
-        if time <= self.span.after || time.saturating_add(LEN) < self.span.clock {
+        if self.span.is_old(time) {
             return Offer::Old;
         }
         let hash = event.hash();

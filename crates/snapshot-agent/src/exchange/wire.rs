@@ -29,6 +29,8 @@ pub(super) struct Hello {
 }
 
 /// The events that one side has and the other may lack, with the digest by which that was decided.
+///
+/// Early events are sent without a digest, and an empty batch confirms them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Batch {
     pub(super) digest: Vec<u64>,

@@ -1,15 +1,21 @@
 //! Tests the user events that an agent accepts before it has met its cluster.
 
+use std::ffi::OsStr;
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::time::Instant;
 
+use memberlist_core::proto::{Data, PushNodeState, PushPull, State};
 use rustix::process::Signal;
 use serde_json::json;
-use test_support::temporary;
+use serf::types::Tags;
+use test_support::{TIMEOUT, temporary, wait_until};
 
-use crate::agent::{Agent, program};
-use crate::gossip::silent_node;
+use crate::agent::{Agent, insecure, program};
+use crate::gossip::{ask, encode, silent_node};
 
 #[test]
 fn an_event_during_the_first_join_reaches_the_cluster() {
@@ -92,8 +98,8 @@ fn early_events_survive_restarts_and_are_sent_once() {
     let a = Agent::start("a", &[]);
     let b = start(&a.addr);
     assert_eq!(a.user_events("before a signal"), ["before a kill", "before a signal"]);
+    wait_until("the file is removed", || !early.exists());
     b.kill();
-    assert!(!early.exists());
     let b = start(&a.addr);
     b.send("later");
     assert_eq!([a.user_events("later"), b.user_events("later")], [["later"], ["later"]]);
@@ -138,16 +144,164 @@ fn early_events_reach_no_other_cluster() {
 }
 
 #[test]
-fn an_agent_refuses_more_early_events_than_it_can_keep() {
+fn a_comment_in_the_snapshot_costs_no_early_events() {
+    let (_dir, file) = temporary("b");
+    let (_port, seed) = silent_node();
+    let moves = "--on-foreign-cluster=set-aside";
+    let start = |seed: &str| Agent::start("b", &[&"--snapshot", &file, &"--join", &seed, &moves]);
+    let b = start(&seed);
+    b.send("early");
+    b.terminate();
+    assert!(b.end().success());
+    fs::write(&file, fs::read_to_string(&file).unwrap() + "# checked\n").unwrap();
+    let a = Agent::start("a", &[]);
+    let b = start(&a.addr);
+    b.send("later");
+    assert_eq!(a.user_events("later"), ["early", "later"]);
+}
+
+#[test]
+fn a_lone_agent_keeps_taking_events_and_reports_those_that_it_drops() {
     const MAX: usize = 4096;
     let (_port, seed) = silent_node();
     let b = Agent::start("b", &[&"--join", &seed]);
-    let sent: Vec<String> = (0..MAX).map(|event| event.to_string()).collect();
-    for event in &sent {
-        b.send(event);
+    let sent: Vec<String> = (0..MAX + 2).map(|event| event.to_string()).collect();
+    for (event, count) in sent.iter().zip(1..) {
+        let body = json!({ "name": "deploy", "payload": event }).to_string();
+        let unsent = json!({ "waiting": MAX.min(count), "dropped": count.saturating_sub(MAX) });
+        let answer = json!({ "ltime": count, "unsent": unsent });
+        assert_eq!(b.post("/v1/event", &body), (200, answer));
     }
-    let (status, answer) = b.post("/v1/event", "{\"name\":\"n\"}");
-    assert!(status == 503 && answer["error"].as_str().unwrap().contains("4096 events"), "{answer}");
+    b.log_line("are never sent");
+    assert_eq!(b.user_events(&sent[MAX + 1]), sent);
     let a = Agent::start("a", &[&"--join", &b.addr]);
-    assert_eq!(a.user_events(&sent[MAX - 1]), sent);
+    assert_eq!(a.user_events(&sent[MAX + 1]), sent[2..]);
+}
+
+#[test]
+fn early_events_do_not_hide_the_events_of_the_cluster() {
+    let (_dir, file) = temporary("b");
+    let a = Agent::start("a", &[]);
+    a.send("missed");
+    let (_port, seed) = silent_node();
+    let b = Agent::start("b", &[&"--snapshot", &file, &"--join", &seed]);
+    b.send("early");
+    b.terminate();
+    assert!(b.end().success());
+    // An agent with nodes in its snapshot gets the events of its absence.
+    fs::write(&file, fs::read_to_string(&file).unwrap() + &format!("alive: a {}\n", a.addr))
+        .unwrap();
+    let b = Agent::start("b", &[&"--snapshot", &file]);
+    assert_eq!(a.user_events("early"), ["missed", "early"]);
+    assert_eq!(b.user_events("missed"), ["missed"]);
+}
+
+/// Plays a member that compares events with an agent without a key, until the agent sends an event with this payload.
+/// It does not confirm that event. Returns the open connection, and all that the agent has sent on it.
+fn receive_unconfirmed(agent: &Agent, payload: &str) -> (TcpStream, Vec<u8>) {
+    let (port, addr) = silent_node();
+    let tags = Tags::from_iter([("events", "1")]).encode_to_vec().unwrap();
+    let member = PushNodeState::new(1, "mute".into(), addr.parse().unwrap(), State::Alive);
+    let member = member.with_meta(tags.try_into().unwrap());
+    ask(agent, &encode(PushPull::new(true, [member].into_iter()).into(), None));
+    let message = |stream: &mut TcpStream| {
+        let mut len = [0; 4];
+        stream.read_exact(&mut len).unwrap();
+        let mut message = vec![0; u32::from_le_bytes(len) as usize];
+        stream.read_exact(&mut message).unwrap();
+        [&len[..], &message].concat()
+    };
+    // The length; then the span, an empty label, and a digest with one empty part.
+    let hello = [0, 1, 0, 8, 0].map(u64::to_le_bytes).concat();
+    let hello = [&40_u32.to_le_bytes(), &hello[..]].concat();
+    let start = Instant::now();
+    loop {
+        assert!(start.elapsed() < TIMEOUT, "the agent does not send {payload}");
+        let (mut stream, mut first) = (port.accept().unwrap().0, [0]);
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+        // The engine connects, too.
+        if stream.read_exact(&mut first).is_ok() && first == [0xe5] {
+            let theirs = message(&mut stream);
+            stream.write_all(&hello).unwrap();
+            let sent = [first.to_vec(), theirs, message(&mut stream)].concat();
+            if String::from_utf8_lossy(&sent).contains(payload) {
+                return (stream, sent);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_kill_before_the_confirmation_neither_loses_nor_repeats_early_events() {
+    for has_arrived in [false, true] {
+        let (dir, file) = temporary("b");
+        let start = |name: &str, args: &[&OsStr]| {
+            let mut command = insecure();
+            // With this profile, a member that answers no probe stays alive for long enough.
+            command.args(["--profile=wan", "--name", name]).args(args);
+            Agent::run(command)
+        };
+        let start_b = |seed: &str| {
+            start("b", &["--snapshot".as_ref(), file.as_ref(), "--join".as_ref(), seed.as_ref()])
+        };
+        let (_port, seed) = silent_node();
+        let b = start_b(&seed);
+        b.send("early");
+        let (_stream, sent) = receive_unconfirmed(&b, "early");
+        b.kill();
+
+        let a = start("a", &[]);
+        if has_arrived {
+            ask(&a, &sent);
+        }
+        let b = start_b(&a.addr);
+        wait_until("a peer has the event", || !dir.path().join("b.early").exists());
+        b.send("later");
+        assert_eq!(a.user_events("later"), ["early", "later"], "{has_arrived}");
+        assert_eq!(b.user_events("later"), ["later"], "{has_arrived}");
+    }
+}
+
+#[test]
+fn early_events_lie_beside_the_target_of_a_link() {
+    let (dir, link) = temporary("link");
+    let target = dir.path().join("target");
+    symlink(&target, &link).unwrap();
+    let (_port, seed) = silent_node();
+    let b = Agent::start("b", &[&"--snapshot", &link, &"--join", &seed]);
+    b.send("early");
+    b.kill();
+    let a = Agent::start("a", &[]);
+    let b = Agent::start("b", &[&"--snapshot", &target, &"--join", &a.addr]);
+    b.send("later");
+    assert_eq!(a.user_events("later"), ["early", "later"]);
+}
+
+#[test]
+fn the_early_events_of_a_released_agent_are_sent_once() {
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus/released/7c7b54b");
+    for path in ["b", "link", "linked-directory/b"] {
+        let dir = tempfile::tempdir().unwrap();
+        symlink("b", dir.path().join("link")).unwrap();
+        symlink(".", dir.path().join("linked-directory")).unwrap();
+        let file = dir.path().join(path);
+        fs::copy(released.join("alone.snapshot"), dir.path().join("b")).unwrap();
+        fs::copy(released.join("alone.snapshot.early"), file.with_extension("early")).unwrap();
+        let start = |seed: &str| Agent::start("b", &[&"--snapshot", &file, &"--join", &seed]);
+        // The events also survive a run that meets no peer.
+        start(&silent_node().1).kill();
+
+        let a = Agent::start("a", &[]);
+        let b = start(&a.addr);
+        b.send("later");
+        let expect = ["v1", "", "v1", "\"gr\u{fc}n\"\n", "later"];
+        assert_eq!(a.user_events("later"), expect, "{path}");
+        assert_eq!(b.user_events("later"), ["later"], "{path}");
+        let is_gone = |name| !dir.path().join(name).exists();
+        wait_until("the files are removed", || is_gone("b.early") && is_gone("link.early"));
+        b.kill();
+        let b = start(&a.addr);
+        b.send("last");
+        assert_eq!([a.user_events("last"), b.user_events("last")], [["last"], ["last"]], "{path}");
+    }
 }
