@@ -22,8 +22,6 @@ use std::time::Duration;
 
 use memberlist_core::transport::Connection;
 use rand::seq::IteratorRandom;
-use serf::net::stream_layer::StreamLayer;
-use serf::tokio::TokioTcp;
 use serf::types::{Member, MemberStatus, SmolStr};
 use snapshot_io::{Event as Record, LamportTime};
 use tokio::sync::mpsc::Receiver;
@@ -328,7 +326,7 @@ async fn limited<T>(exchange: impl Future<Output = io::Result<T>>) -> io::Result
 async fn greet(agent: &Agent, addr: SocketAddr) -> io::Result<(Stream, Span, Hello)> {
     let (exchange, cipher) = (&agent.exchange, &agent.exchange.cipher);
     exchange.joined().await;
-    let mut peer = TokioTcp::new().connect(addr).await?;
+    let mut peer = Stream::connect(addr).await?;
     let own = exchange.window().span();
     peer.write_all(&[MARK]).await?;
     let hello = Hello { span: own, label: exchange.label.clone(), digest: Vec::new() };

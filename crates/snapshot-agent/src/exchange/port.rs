@@ -1,4 +1,11 @@
 //! Shares the TCP port of the engine with the exchange of user events, so that an agent needs only one port.
+//!
+//! Any host can connect to it, and the key is checked only after a whole message. So the number of connections and the
+//! memory for their messages are limited.
+
+mod header;
+mod slots;
+mod stream;
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,8 +16,11 @@ use serf::net::stream_layer::{Listener, StreamLayer};
 use serf::tokio::TokioTcp;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::{Mutex, watch};
+use tracing::debug;
 
-pub(crate) type Stream = <TokioTcp as StreamLayer>::Stream;
+use self::slots::Slots;
+pub(crate) use self::stream::Stream;
+use crate::system::process::max_files;
 
 /// The first byte of an exchange. No message of the engine starts with it.
 pub(super) const MARK: u8 = 0xe5;
@@ -39,13 +49,14 @@ impl StreamLayer for SharedPort {
     }
 
     async fn connect(&self, addr: SocketAddr) -> io::Result<Stream> {
-        TokioTcp::new().connect(addr).await
+        Stream::connect(addr).await
     }
 
     async fn bind(&self, addr: SocketAddr) -> io::Result<Sorter> {
         let port = TokioTcp::new().bind(addr).await?;
         let (to_engine, for_engine) = channel(MAX_WAITING);
-        Ok(Sorter { port, shared: self.clone(), to_engine, for_engine: Mutex::new(for_engine) })
+        let (for_engine, slots) = (Mutex::new(for_engine), Mutex::new(Slots::new(max_files())));
+        Ok(Sorter { port, shared: self.clone(), to_engine, for_engine, slots })
     }
 
     fn is_secure() -> bool {
@@ -59,6 +70,7 @@ pub(crate) struct Sorter {
     shared: SharedPort,
     to_engine: Sender<(Stream, SocketAddr)>,
     for_engine: Mutex<Receiver<(Stream, SocketAddr)>>,
+    slots: Mutex<Slots>,
 }
 
 impl Listener for Sorter {
@@ -67,24 +79,18 @@ impl Listener for Sorter {
     /// Returns the next connection for the engine.
     async fn accept(&self) -> io::Result<(Stream, SocketAddr)> {
         let mut for_engine = self.for_engine.lock().await;
+        let mut slots = self.slots.lock().await;
         loop {
             tokio::select! {
                 Some(connection) = for_engine.recv() => return Ok(connection),
                 accepted = self.port.accept() => {
-                    let (mut stream, from) = accepted?;
-                    let SharedPort { exchanges, mut is_ready } = self.shared.clone();
-                    let to_engine = self.to_engine.clone();
+                    let (tcp, from) = accepted?;
+                    let mut slot = slots.take();
+                    let stream = Stream::accepted(tcp, slot.clone());
+                    let sorted = sort(stream, from, self.shared.clone(), self.to_engine.clone());
                     tokio::spawn(async move {
-                        if is_ready.wait_for(|is_ready| *is_ready).await.is_err() {
-                            return;
-                        }
-                        let mut first = [0];
-                        let peeked = tokio::time::timeout(TIMEOUT, stream.peek_exact(&mut first)).await;
-                        // If a receiver is gone, the agent ends.
-                        match (peeked, first) {
-                            (Ok(Ok(())), [MARK]) => _ = exchanges.send(stream).await,
-                            (Ok(Ok(())), _) => _ = to_engine.send((stream, from)).await,
-                            _ => {}
+                        if let Err(error) = slot.hold(sorted).await {
+                            debug!(%from, %error, "closed a connection before its first message");
                         }
                     });
                 }
@@ -99,4 +105,22 @@ impl Listener for Sorter {
     async fn shutdown(&self) -> io::Result<()> {
         self.port.shutdown().await
     }
+}
+
+/// Waits for the first byte of a connection, and passes it to the exchange or to the engine.
+async fn sort(
+    mut stream: Stream,
+    from: SocketAddr,
+    SharedPort { exchanges, mut is_ready }: SharedPort,
+    to_engine: Sender<(Stream, SocketAddr)>,
+) -> io::Result<()> {
+    is_ready.wait_for(|is_ready| *is_ready).await.map_err(io::Error::other)?;
+    let mut first = [0];
+    tokio::time::timeout(TIMEOUT, stream.peek_exact(&mut first)).await??;
+    // If a receiver is gone, the agent ends.
+    match first {
+        [MARK] => _ = exchanges.send(stream).await,
+        _ => _ = to_engine.send((stream, from)).await,
+    }
+    Ok(())
 }

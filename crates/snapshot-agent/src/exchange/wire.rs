@@ -8,12 +8,14 @@ use super::cipher::{Cipher, OVERHEAD};
 use super::port::Stream;
 use super::window::{Event, Span};
 
-/// Maximum length of a message. Longer lists of events are divided among several exchanges.
+/// Maximum length of a batch. Longer lists of events are divided among several exchanges.
 const MAX_MESSAGE: usize = 4 * 1024 * 1024;
 
 /// The two kinds of messages. Each is encrypted for its kind, so that a recorded one cannot pass for the other.
 pub(super) trait Message: Sized {
     const KIND: &str;
+    /// The maximum length, without the overhead of the encryption.
+    const MAX_LEN: usize;
 
     fn decode(message: &[u8]) -> Option<Self>;
 }
@@ -50,6 +52,8 @@ impl Hello {
 
 impl Message for Hello {
     const KIND: &str = "hello";
+    /// Enough for the longest label and digest. Any host can send this message, so the limit is low.
+    const MAX_LEN: usize = 4096;
 
     fn decode(message: &[u8]) -> Option<Self> {
         let mut rest = Reader(message);
@@ -80,6 +84,7 @@ impl Batch {
 
 impl Message for Batch {
     const KIND: &str = "batch";
+    const MAX_LEN: usize = MAX_MESSAGE;
 
     fn decode(message: &[u8]) -> Option<Self> {
         let mut rest = Reader(message);
@@ -112,7 +117,7 @@ pub(super) async fn receive<M: Message>(from: &mut Stream, cipher: &Cipher) -> i
     let mut len = [0; 4];
     from.read_exact(&mut len).await?;
     let len = u32::from_le_bytes(len) as usize;
-    if len > MAX_MESSAGE + OVERHEAD {
+    if len > M::MAX_LEN + OVERHEAD {
         return Err(io::Error::other("the message is too long"));
     }
     let mut message = vec![0; len];
@@ -157,7 +162,10 @@ impl<'a> Reader<'a> {
 
 #[cfg(test)]
 mod tests {
+    use memberlist_core::proto::Label;
+
     use super::*;
+    use crate::exchange::window::Window;
 
     #[test]
     fn messages_are_read_as_written_and_torn_ones_are_refused() {
@@ -170,6 +178,14 @@ mod tests {
         assert_eq!(Batch::decode(&text).unwrap(), batch);
         assert_eq!(Hello::decode(&hello.encode()[..30]), None);
         assert_eq!(Batch::decode(&text[..text.len() - 1]), None);
+    }
+
+    #[test]
+    fn the_longest_hello_is_accepted() {
+        let span = Span { after: 0, clock: 1_000_000 };
+        let digest = Window::new(0).digest(span.common(span));
+        let hello = Hello { span, label: vec![b'a'; Label::MAX_SIZE], digest };
+        assert!(hello.encode().len() <= Hello::MAX_LEN, "{}", hello.encode().len());
     }
 
     #[test]

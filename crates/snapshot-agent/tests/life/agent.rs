@@ -205,6 +205,21 @@ impl Agent {
         format!("http://{}{path}", self.http)
     }
 
+    /// Returns the highest resident memory that the agent has had.
+    #[cfg(target_os = "linux")]
+    pub(crate) fn peak_memory_kib(&self) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.0.id()));
+        let status = status.unwrap();
+        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
+        peak.trim().trim_end_matches(" kB").parse().unwrap()
+    }
+
+    /// Returns the number of the agent's file descriptors.
+    #[cfg(target_os = "linux")]
+    pub(crate) fn open_files(&self) -> usize {
+        std::fs::read_dir(format!("/proc/{}/fd", self.process.0.id())).unwrap().count()
+    }
+
     /// Kills the agent with SIGKILL.
     pub(crate) fn kill(self) {
         self.process.kill().unwrap();

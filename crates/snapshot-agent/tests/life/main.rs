@@ -15,5 +15,7 @@ mod http;
 mod keys;
 mod load;
 mod mistakes;
+#[cfg(target_os = "linux")]
+mod port;
 mod restarts;
 mod settings;
