@@ -108,6 +108,7 @@ enum Task {
     /// Run ten agents while they are killed, partitioned and out of disk space.
     ///
     /// Prints missed and repeated deliveries, memory, file sizes and log lines of the first tenth and the last.
+    /// The last quarter of the time also restarts the whole cluster.
     /// Fails if a running agent misses an event or gets one twice.
     Soak {
         /// The duration; the run ends early after a million user events.

@@ -1,4 +1,7 @@
 //! Compares the first tenth of a long run with its last one, while agents are killed, partitioned and out of disk space.
+//!
+//! The run ends with rounds that also restart the whole cluster. They come last, because the comparison needs an agent
+//! that has run all the time.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,7 +10,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use rand::rngs::SmallRng;
-use rand::seq::IteratorRandom;
+use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use test_support::Halves;
@@ -21,7 +24,7 @@ const CASE: &str = "endurance";
 const AGENTS: usize = 10;
 /// The agent whose disk is full at times.
 const FULL: usize = 0;
-/// The agent that is never killed. It shows what a long life does to memory.
+/// The agent that is killed only with the whole cluster. It shows what a long life does to memory.
 const OLDEST: usize = 1;
 /// The size of its disk: enough for the log of a day, and for a snapshot that is written anew.
 const DISK: &str = "64m";
@@ -35,6 +38,22 @@ const MAX_LOG_LINES: usize = 500;
 const TURN: Duration = Duration::from_millis(200);
 /// Maximum time for the last events of a round to reach all agents.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// The part of the time in which the whole cluster restarts: one of this number.
+const RESTART_SHARE: u32 = 4;
+
+/// What goes wrong in a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mishap {
+    Nothing,
+    Partition,
+    FullDisk,
+    Kills,
+    /// All agents are killed, and start again one after another.
+    Restart,
+}
+
+/// The mishaps that [`OLDEST`] survives.
+const PARTIAL: [Mishap; 4] = [Mishap::Nothing, Mishap::Partition, Mishap::FullDisk, Mishap::Kills];
 
 /// The result of some rounds.
 #[derive(Debug, Default)]
@@ -79,15 +98,25 @@ fn agents_work_the_same_after_many_events() {
     let mut run = Run { fixture, halves, disk, chance: SmallRng::seed_from_u64(seed), round: 0 };
     run.found();
     let (start, mut rounds) = (Instant::now(), Vec::new());
-    while start.elapsed() < length && total(&rounds).events < MAX_EVENTS {
-        rounds.push(run.round());
+    let restart_time = length / RESTART_SHARE;
+    while start.elapsed() + restart_time < length && total(&rounds).events < MAX_EVENTS {
+        rounds.push(run.partial_round());
     }
     let tenth = rounds.len().div_ceil(10);
     let (first, last) = (total(&rounds[..tenth]), total(&rounds[rounds.len() - tenth..]));
+    let (start, mut restarts) = (Instant::now(), 0);
+    while restarts == 0 || start.elapsed() < restart_time {
+        rounds.extend([run.round(Mishap::Restart), run.partial_round()]);
+        restarts += 1;
+    }
     let all = total(&rounds);
-    println!("proof: agents case={CASE} seed={seed} rounds={} events={}", rounds.len(), all.events);
+    let (count, events) = (rounds.len(), all.events);
+    println!(
+        "proof: agents case={CASE} seed={seed} rounds={count} restarts={restarts} events={events}"
+    );
     println!("first tenth: {first:?}");
     println!("last tenth:  {last:?}");
+    println!("whole run:   {all:?}");
     assert_eq!((all.missed, all.twice), (0, 0));
     let memory = [first, last].map(|tenth| tenth.memory_kib_of_oldest);
     assert!(memory[1] * 2 < memory[0] * 3, "memory grows: {memory:?} KiB");
@@ -126,17 +155,23 @@ impl Run {
         self.fixture.found();
     }
 
+    /// Runs a round with a random mishap that leaves some agents running.
+    fn partial_round(&mut self) -> Figures {
+        let mishap = *PARTIAL.choose(&mut self.chance).unwrap();
+        self.round(mishap)
+    }
+
     /// Disturbs the cluster, sends events, repairs it and counts the deliveries.
-    fn round(&mut self) -> Figures {
+    fn round(&mut self, mishap: Mishap) -> Figures {
         self.round += 1;
         let mut figures = Figures::default();
         let log_before = self.log_lines();
         let mut killed = BTreeSet::new();
-        let trouble = self.chance.random_range(0..4);
-        match trouble {
-            0 => self.halves.cut().unwrap(),
-            1 => self.disk.fill(),
-            2 => {
+        let mut accepted = Vec::new();
+        match mishap {
+            Mishap::Partition => self.halves.cut().unwrap(),
+            Mishap::FullDisk => self.disk.fill(),
+            Mishap::Kills => {
                 let count = self.chance.random_range(1..AGENTS / 2);
                 let others = (0..AGENTS).filter(|node| *node != OLDEST);
                 killed.extend(others.sample(&mut self.chance, count));
@@ -144,17 +179,17 @@ impl Run {
                     self.fixture.cluster.kill(node).unwrap();
                 }
             }
-            _ => {}
+            Mishap::Restart => self.restart(&mut figures, &mut accepted),
+            Mishap::Nothing => {}
         }
-        let mut accepted = Vec::new();
         for _ in 0..10 {
             let running = self.fixture.cluster.running();
             let node = running.into_iter().choose(&mut self.chance).unwrap();
             self.send(node, &mut figures, &mut accepted);
         }
-        match trouble {
-            0 => self.halves.heal().unwrap(),
-            1 => {
+        match mishap {
+            Mishap::Partition => self.halves.heal().unwrap(),
+            Mishap::FullDisk => {
                 self.disk.free();
                 self.wait_for_snapshot();
             }
@@ -165,6 +200,26 @@ impl Run {
         self.count(&accepted, &killed, &mut figures);
         figures.log_lines = self.log_lines() - log_before;
         figures
+    }
+
+    /// Kills all agents, and starts them in random order and without seeds. Each sends events as soon as it listens.
+    ///
+    /// One agent first runs alone and is killed again, so its events are only in its file. No agent is killed while
+    /// events travel, so none may miss any.
+    fn restart(&mut self, figures: &mut Figures, accepted: &mut Vec<String>) {
+        self.fixture.cluster.kill_all().unwrap();
+        let alone = self.chance.random_range(0..AGENTS);
+        self.fixture.cluster.start(alone, &[]).unwrap();
+        self.send(alone, figures, accepted);
+        self.fixture.wait_delivered(accepted, &[alone]);
+        self.fixture.cluster.kill(alone).unwrap();
+        let mut order: Vec<usize> = (0..AGENTS).collect();
+        order.shuffle(&mut self.chance);
+        for node in order {
+            self.fixture.cluster.start(node, &[]).unwrap();
+            self.send(node, figures, accepted);
+        }
+        self.fixture.wait_whole();
     }
 
     /// Waits until the snapshot has all events again. An agent that is killed before gets some of them twice.
