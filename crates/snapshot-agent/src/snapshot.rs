@@ -9,6 +9,9 @@ use tracing::{info, warn};
 
 use crate::config::Config;
 
+/// The mode of a new snapshot. It lists the members, which the HTTP token keeps from other users.
+const FILE_MODE: u32 = 0o600;
+
 /// Opens the configured snapshot. If none is configured, the snapshot is kept in memory.
 pub(crate) fn open(
     config: &Config,
@@ -20,6 +23,7 @@ pub(crate) fn open(
     };
     let options = Options::new()
         .identity(identity.clone())
+        .file_mode(FILE_MODE)
         .durability(config.durability())
         .rejoin_after_leave(config.rejoin_after_leave)
         .on_foreign_cluster(config.on_foreign_cluster.into());

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::TcpStream;
+use std::os::unix::fs::MetadataExt;
 
 use serde_json::{Value, json};
 
@@ -138,6 +139,16 @@ fn a_token_protects_the_names_and_addresses_of_members() {
         open.extend((status != 401).then_some((path, status)));
     }
     assert_eq!(open, [("/v1/health", 200), ("/metrics", 200)]);
+}
+
+#[test]
+fn other_users_cannot_read_the_members_in_a_new_snapshot() {
+    let (_dir, file) = test_support::temporary("a");
+    let mut command = program_after("umask 022");
+    command.arg("--snapshot").arg(&file);
+    let a = Agent::run(command);
+    assert_eq!(a.post("/v1/sync", "").0, 200);
+    assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o600);
 }
 
 #[test]
