@@ -2,11 +2,11 @@
 
 use std::net::SocketAddr;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use snapshot_io::{Identity, Member, Membership, Recovery};
+use snapshot_io::{Identity, Member, Recovery};
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, OnceCell};
 use tokio::task::JoinHandle;
@@ -15,15 +15,15 @@ use tracing::{error, info, warn};
 use crate::config::Config;
 use crate::credentials::Credentials;
 use crate::delivery::Delivery;
-use crate::engine::{self, ContactError, Started};
+use crate::engine::{self, Started};
 use crate::events::{self, Line};
 use crate::exchange::early_file::EarlyFile;
 use crate::exchange::{self, Exchange};
 use crate::metrics::Timer;
-use crate::search::{Progress, Search};
+use crate::search::{self, Search};
 use crate::shared::{Agent, wait};
 use crate::system::process::{self, Signals};
-use crate::{clock_announcer, guard, http, log, snapshot};
+use crate::{clock_announcer, http, log, snapshot};
 
 /// Maximum time to announce the leave to the cluster.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -75,9 +75,6 @@ async fn live(config: Config) -> Outcome {
         engine::start(&config, &credentials, recovery.clocks).await?;
     let pause = engine::gossip_interval(&config);
 
-    let guard = guard::start(engine.clone(), credentials.clone())
-        .map_err(|error| format!("cannot start a thread: {error}"))?;
-
     let delivery = Delivery::start(log.clone(), config.durability(), tokio::io::stdout());
     let addr = engine.advertise_node().address().to_string();
     info!(name = config.name, addr, http = ?http, "ready");
@@ -85,7 +82,7 @@ async fn live(config: Config) -> Outcome {
     let http = http.map(|http| http.to_string());
     delivery.send(&Line::Ready { name: &config.name, addr, http }, None);
     let seen = recovery.clocks.event_clock;
-    let has_met_others = search.progress().remaining > 0;
+    let has_met_others = search.rejoiner.wanted() > 0;
     let exchange = Exchange::new(seen.0, has_met_others, has_seeds, unsent, &credentials);
     let agent = Arc::new(Agent {
         name: config.name,
@@ -94,12 +91,12 @@ async fn live(config: Config) -> Outcome {
         has_snapshot: config.snapshot.is_some(),
         delivery,
         search,
-        guard,
         exchange,
         has_met_others: AtomicBool::new(has_met_others),
         posted: Mutex::default(),
         recording: Timer::default(),
         repeated: AtomicU64::new(0),
+        is_leaving: AtomicBool::new(false),
         left: OnceCell::new(),
         leaving: Notify::new(),
     });
@@ -110,7 +107,7 @@ async fn live(config: Config) -> Outcome {
     tokio::spawn(exchange::run(Arc::clone(&agent), pause));
     tokio::spawn(read_clock(Arc::clone(&agent)));
     tokio::spawn(clock_announcer::run(Arc::clone(&agent), seen));
-    start_search(&agent);
+    tokio::spawn(search::run(Arc::clone(&agent)));
     if let Some(listener) = listener {
         tokio::spawn(http::serve(listener, http::routes(Arc::clone(&agent), access)));
     }
@@ -141,43 +138,6 @@ async fn listen(addr: Option<SocketAddr>) -> Outcome<Option<TcpListener>> {
     bound.map(Some).map_err(|error| format!("cannot listen on {addr}, see --http: {error}"))
 }
 
-/// Searches for the cluster, through the nodes of the snapshot and those of the configuration.
-fn start_search(agent: &Arc<Agent>) {
-    let (reporter, searcher) = (Arc::clone(agent), Arc::clone(agent));
-    tokio::spawn(
-        agent.search.clone().run(move |name, addr| contact(Arc::clone(&searcher), name, addr)),
-    );
-    tokio::spawn(async move {
-        let Some(Progress { tried, .. }) = reporter.search.settled().await else { return };
-        let members = reporter.alive().await;
-        info!(tried, members, "rejoined the cluster");
-        reporter.delivery.send(&Line::Rejoined { tried, members }, None);
-    });
-}
-
-/// Contacts a node of the snapshot, or a seed, which has no name. Returns whether it has answered.
-async fn contact(agent: Arc<Agent>, name: Option<String>, addr: String) -> bool {
-    // An agent that was never in the cluster, or has left it, does not get earlier events.
-    let forget = !agent.has_met_others.load(Ordering::Relaxed);
-    let outcome = engine::contact(&agent.engine, &addr, forget).await;
-    if outcome.is_ok() {
-        let clock = agent.engine.stats().await.get_event_time();
-        agent.exchange.join(forget.then_some(clock));
-    }
-    match (&outcome, &name) {
-        // Agents often share one list of seeds.
-        (Err(ContactError::Own), None) => return true,
-        (Err(ContactError::Own), Some(name)) => agent.search.member(name, Membership::Gone),
-        _ => {}
-    }
-    let (list, name) = name.map_or(("Configuration", addr.clone()), |name| ("Snapshot", name));
-    match &outcome {
-        Ok(()) => info!(%list, ?name, addr, "contacted a node"),
-        Err(error) => info!(%list, ?name, addr, %error, "could not contact a node"),
-    }
-    outcome.is_ok()
-}
-
 /// Follows the engine's member clock, which also advances without an event.
 async fn read_clock(agent: Arc<Agent>) {
     let mut ticks = tokio::time::interval(Duration::from_millis(250));
@@ -189,7 +149,7 @@ async fn read_clock(agent: Arc<Agent>) {
 
 /// Stores the last events without a leave. The cluster takes this node for failed, and its next start rejoins.
 async fn stop(agent: &Agent, follower: JoinHandle<()>) -> Outcome {
-    agent.guard.stop();
+    agent.search.rejoiner.cancel();
     let last_events = async { agent.engine.shutdown().await.is_ok() && follower.await.is_ok() };
     if tokio::time::timeout(STOP_TIMEOUT, last_events).await != Ok(true) {
         warn!("the gossip engine has not stopped in time");

@@ -202,13 +202,9 @@ pub(crate) async fn contact(engine: &Engine, addr: &str, forget: bool) -> Result
 #[cfg(test)]
 pub(crate) mod tests {
     use clap::{Args, FromArgMatches};
-    use serf::event::MemberEventType;
 
     use super::*;
     use crate::credentials::Key;
-
-    /// Maximum time that a test waits for an event.
-    pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 
     /// Returns the credentials of an agent of this cluster.
     pub(crate) fn credentials(cluster: &str) -> Credentials {
@@ -224,15 +220,5 @@ pub(crate) mod tests {
         let started =
             super::start(&config, &credentials(cluster), Clocks::default()).await.unwrap();
         (started.engine, started.events)
-    }
-
-    /// Waits until an engine reports this change of a member.
-    pub(crate) async fn wait_for(events: &Events, expected: MemberEventType, name: &str) {
-        let is_expected = |event: &Event| {
-            matches!(event, Event::Member(event) if event.ty() == expected
-                && event.members().iter().any(|member| member.node().id() == name))
-        };
-        let wait = async { while !is_expected(&events.recv().await.unwrap()) {} };
-        tokio::time::timeout(LIMIT, wait).await.unwrap();
     }
 }

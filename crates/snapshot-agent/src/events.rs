@@ -8,13 +8,14 @@ use std::time::Instant;
 use serde::Serialize;
 use serf::event::{MemberEvent, MemberEventType};
 use serf::types::SmolStr;
-use snapshot_io::{Event as Record, InvalidMember, LamportTime, Member, Membership, Position};
+use snapshot_io::{Event as Record, InvalidMember, LamportTime, Member, Position};
 use tracing::{debug, warn};
 
 use crate::clock_announcer;
 use crate::engine::{Event, Events};
 use crate::event_id;
 use crate::exchange::{self, window};
+use crate::search;
 use crate::shared::Agent;
 
 /// A line for the application. `serfsnap record` accepts the events among them.
@@ -47,10 +48,7 @@ pub(crate) async fn follow(agent: Arc<Agent>, events: Events, seen: LamportTime)
             Event::Member(event) => {
                 agent.read_clock().await;
                 members(&agent, &event);
-                if event.ty() != MemberEventType::Join && agent.alive().await == 1 {
-                    // All nodes that were found are lost again, so the search starts from the beginning.
-                    agent.search.alone();
-                }
+                search::report(&agent).await;
             }
             Event::User(event) => {
                 let (time, name) = (event.ltime().into(), event.name().to_string());
@@ -117,14 +115,9 @@ fn members(agent: &Agent, event: &MemberEvent<SmolStr, std::net::SocketAddr>) {
             warn!(name = ?name, addr = text, %error, "a member cannot be recorded");
         }
         lines.push(MemberLine { name, addr: addr.ip().to_string(), port: addr.port() });
-        let membership = match event.ty() {
-            MemberEventType::Join | MemberEventType::Update => Membership::Alive,
-            MemberEventType::Failed => Membership::Failed,
-            MemberEventType::Leave | MemberEventType::Reap => Membership::Gone,
-        };
-        agent.search.member(name, membership);
-        agent.exchange.member(member, membership == Membership::Alive);
-        if membership == Membership::Alive && **name != *agent.name {
+        let is_alive = matches!(event.ty(), MemberEventType::Join | MemberEventType::Update);
+        agent.exchange.member(member, is_alive);
+        if is_alive && **name != *agent.name {
             agent.has_met_others.store(true, Ordering::Relaxed);
         }
     }
@@ -146,19 +139,42 @@ fn remember(
     addr: &str,
 ) -> Result<(), InvalidMember> {
     let member = Member::new(name.as_bytes(), addr.as_bytes())?;
-    record(
-        agent,
-        match change {
-            MemberEventType::Join => Record::MemberJoin(member),
-            MemberEventType::Leave => Record::MemberLeave(member),
-            MemberEventType::Failed => Record::MemberFailed(member),
-            MemberEventType::Update => Record::MemberUpdate(member),
-            MemberEventType::Reap => Record::MemberReap(member),
-        },
-    );
+    if let Some(event) = record_of(change, member) {
+        record(agent, event);
+    }
     Ok(())
+}
+
+const fn record_of(change: MemberEventType, member: Member<'_>) -> Option<Record<'_>> {
+    match change {
+        MemberEventType::Join => Some(Record::MemberJoin(member)),
+        MemberEventType::Leave => Some(Record::MemberLeave(member)),
+        MemberEventType::Failed => Some(Record::MemberFailed(member)),
+        MemberEventType::Update => Some(Record::MemberUpdate(member)),
+        // The engine forgets a failed node after a day, but a partition can last longer.
+        MemberEventType::Reap => None,
+    }
 }
 
 pub(crate) fn record(agent: &Agent, event: Record<'_>) -> Position {
     agent.recording.time(|| agent.log.record(event))
+}
+
+#[cfg(test)]
+mod tests {
+    use MemberEventType::{Failed, Join, Leave, Reap};
+
+    use super::*;
+
+    #[test]
+    fn a_failed_node_that_the_engine_has_forgotten_is_still_dialled() {
+        for (end, wanted) in [(Failed, 1), (Leave, 0)] {
+            let (log, member) =
+                (snapshot_io::Snapshotter::in_memory(), Member::of("b", "h:1").unwrap());
+            for event in [Join, end, Reap].into_iter().filter_map(|it| record_of(it, member)) {
+                log.record(event);
+            }
+            assert_eq!(log.rejoin().wanted(), wanted);
+        }
+    }
 }

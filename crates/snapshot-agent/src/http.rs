@@ -120,7 +120,12 @@ async fn health(State(agent): Shared) -> (StatusCode, Json<Value>) {
         () => "ok",
     };
     let clocks = agent.engine.stats().await;
-    let known = agent.search.progress();
+    let (search, remaining) = (&agent.search, agent.search.rejoiner.wanted());
+    let rejoin = match remaining {
+        _ if agent.is_leaving() => "cancelled",
+        0 => "done",
+        _ => "trying",
+    };
     let body = json!({
         "schema": VERSION,
         "name": agent.name,
@@ -138,10 +143,10 @@ async fn health(State(agent): Shared) -> (StatusCode, Json<Value>) {
         "event_clock": clocks.get_event_time(),
         "query_clock": clocks.get_query_time(),
         "rejoin": {
-            "state": known.word(),
-            "remaining": known.remaining,
-            "tried": known.tried,
-            "reached": known.reached,
+            "state": rejoin,
+            "remaining": remaining,
+            "tried": search.tried,
+            "reached": search.reached,
         },
     });
     let code = if is_stale { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };

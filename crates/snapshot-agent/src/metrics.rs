@@ -48,14 +48,11 @@ pub(crate) async fn render(agent: &Agent) -> String {
     page.gauge("clock", "The Lamport clock of membership.", engine.get_member_time());
     page.gauge("event_clock", "The Lamport clock of user events.", engine.get_event_time());
     page.gauge("query_clock", "The Lamport clock of queries.", engine.get_query_time());
-    let known = agent.search.progress();
-    page.gauge("rejoin_remaining", "Missing nodes of the snapshot.", known.remaining);
-    page.counter("rejoin_tried", "Contacts with nodes of the snapshot.", known.tried);
-    page.counter(
-        "rejoin_reached",
-        "Successful contacts with nodes of the snapshot.",
-        known.reached,
-    );
+    let search = &agent.search;
+    let [tried, reached] = [&search.tried, &search.reached].map(|it| it.load(Ordering::Relaxed));
+    page.gauge("rejoin_remaining", "Missing nodes of the snapshot.", search.rejoiner.wanted());
+    page.counter("rejoin_tried", "Contacts with nodes of the snapshot.", tried);
+    page.counter("rejoin_reached", "Successful contacts with nodes of the snapshot.", reached);
 
     let is_good = u8::from(health.is_good());
     page.gauge("healthy", "1 if the snapshot has no problem.", is_good);

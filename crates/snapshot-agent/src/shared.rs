@@ -2,11 +2,10 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use cluster_guard::Handle;
 use snapshot_io::{Durable, NotDurable, Snapshotter};
 use tokio::sync::{Notify, OnceCell, oneshot};
 use tracing::{error, info};
@@ -33,8 +32,6 @@ pub(crate) struct Agent {
     pub(crate) exchange: Exchange,
     /// The search for the nodes of the snapshot and of the configuration.
     pub(crate) search: Search,
-    /// The guard, which joins members again that the engine has forgotten.
-    pub(crate) guard: Handle,
     /// Whether this node was in a cluster with others and has not left it.
     pub(crate) has_met_others: AtomicBool,
     /// Requests that wait for the Lamport time of their event, by its ID.
@@ -43,6 +40,8 @@ pub(crate) struct Agent {
     pub(crate) recording: Timer,
     /// Number of old events that the engine did not drop.
     pub(crate) repeated: AtomicU64,
+    /// Whether the leave has begun.
+    pub(crate) is_leaving: AtomicBool,
     /// The result of recording the leave.
     pub(crate) left: OnceCell<Result<(), NotDurable>>,
     /// Notified when a leave is requested.
@@ -60,8 +59,8 @@ impl Agent {
     /// the same result.
     pub(crate) async fn note_leave(&self) -> Result<(), NotDurable> {
         let note = async {
-            self.search.cancel();
-            self.guard.stop();
+            self.is_leaving.store(true, Ordering::Relaxed);
+            self.search.rejoiner.cancel();
             info!("leaving the cluster");
             self.read_clock().await;
             let left = wait(self.log.leave()).await;
@@ -80,7 +79,7 @@ impl Agent {
     }
 
     pub(crate) fn is_leaving(&self) -> bool {
-        self.left.initialized() || self.search.progress().cancelled
+        self.is_leaving.load(Ordering::Relaxed)
     }
 
     /// Passes the time of an event to the request that sent it.

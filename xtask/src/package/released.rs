@@ -21,6 +21,9 @@ const UPGRADES: &[(&str, &str, &str)] = &[
     (GUIDE, "clock.witness(recovery.clocks.clock);", SHARED_CLOCK),
     (GUIDE, "    let source = Arc::clone(current);\n", ""),
     (GUIDE, ".coordinate_source(move || *source.lock().unwrap())", ""),
+    (GUIDE, ALONE, ""),
+    (GUIDE, "let (rejoiner, run_again)", "let (_, run_again)"),
+    (FOCA, "Heard::Idle => self.rejoiner.alone(),", ""),
     (EMBED, OWN_CLOCK, ""),
     (EMBED, CLOCK_SOURCE, ""),
     (EMBED, "clock.witness(recovery.clocks.clock);", SHARED_CLOCK),
@@ -32,8 +35,10 @@ const UPGRADES: &[(&str, &str, &str)] = &[
 const OWN_CLOCK: &str =
     "let clock = Arc::new(LamportClock::default());\n    let source = Arc::clone(&clock);";
 const CLOCK_SOURCE: &str = ".clock_source(move || source.time())";
+const ALONE: &str = "rejoiner.alone();";
 const SHARED_CLOCK: &str = "let clock = log.member_clock();";
 
+const FOCA: &str = "crates/snapshot-io/examples/foca.rs";
 const EMBED: &str = "crates/snapshot-io/examples/embed.rs";
 const SNAPSHOTTER: &str = "crates/snapshot-io/examples/snapshotter.rs";
 const QUICKSTART: &str = "examples/quickstart/src/main.rs";

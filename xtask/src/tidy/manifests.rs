@@ -49,7 +49,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             REPORT,
         ],
     ),
-    ("snapshot-agent", &[FORMAT, ENGINE, IO, CLUSTER_GUARD]),
+    ("snapshot-agent", &[FORMAT, ENGINE, IO]),
     ("quickstart", &[IO]),
     ("serfsnap-fuzz", &[FORMAT, ENGINE, IO, MODEL, CLUSTER_RECOVERY]),
     ("snapshot-interop", &[FORMAT, ENGINE, IO, MODEL]),

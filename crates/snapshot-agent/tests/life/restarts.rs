@@ -55,11 +55,13 @@ fn a_killed_agent_is_back_without_seeds_and_hears_each_event_once() {
 
 #[test]
 fn a_running_agent_looks_for_the_members_that_it_loses() {
-    let a = Agent::start("a", &[&"--log", &"snapshot_agent=debug"]);
+    let a = Agent::start("a", &[]);
     let b = Agent::start("b", &[&"--join", &a.addr]);
-    a.wait_for_join("b");
+    let c = Agent::start("c", &[&"--join", &a.addr]);
+    wait_until("all are members", || a.members().len() == 3);
     b.kill();
-    a.log_line("guard: 1 node is missing");
+    a.log_line("could not contact a node list=Snapshot name=\"b\"");
+    assert!(a.members().contains(&c.name), "the agent is not isolated");
 }
 
 #[test]

@@ -102,7 +102,7 @@ node-2 is cut off, and looks for 2 nodes
 }
 
 #[test]
-fn a_node_of_another_engine_drops_the_datagrams_of_other_clusters() {
+fn a_node_of_another_engine_keeps_out_a_stranger_at_an_old_address() {
     let dir = tempfile::tempdir().unwrap();
     let [stranger, own, peer] = [11, 12, 13].map(|n| format!("127.0.67.{n}:7946"));
     let start = |node: u128, addr: &str, seeds: &[&str]| {
@@ -116,9 +116,13 @@ fn a_node_of_another_engine_drops_the_datagrams_of_other_clusters() {
     let message = packet[..len].strip_prefix(b"prod\n").expect("the name of the cluster");
     drop(socket);
 
-    // Another node takes that address, and gets the message with the names of other clusters.
+    // Another node takes that address, and dials an old peer. It gets the message with the names of other clusters.
+    fs::write(dir.path().join("2"), format!("alive: old {stranger}\n")).unwrap();
     let mut nodes = vec![start(2, &own, &[])];
     let socket = UdpSocket::bind(&stranger).unwrap();
+    socket.set_read_timeout(Some(DEADLINE)).unwrap();
+    scenario::settle(&mut nodes).unwrap();
+    socket.recv(&mut [0; 1500]).unwrap();
     for cluster in ["test\n", "prod-2\n", "prod", ""] {
         socket.send_to(&[cluster.as_bytes(), message].concat(), &own).unwrap();
     }
@@ -127,8 +131,9 @@ fn a_node_of_another_engine_drops_the_datagrams_of_other_clusters() {
     scenario::settle(&mut nodes).unwrap();
     drop(nodes);
     let (log, _) = Options::new().open(dir.path().join("2")).unwrap();
-    let known: Vec<_> = log.rejoin_candidates(9).into_iter().map(|it| it.name).collect();
-    assert_eq!(known, [format!("{:032x}", 3).into_bytes()]);
+    let mut known: Vec<_> = log.rejoin_candidates(9).into_iter().map(|it| it.name).collect();
+    known.sort();
+    assert_eq!(known, [format!("{:032x}", 3).into_bytes(), b"old".into()]);
 }
 
 /// Nodes of the foca example, whose addresses end in a number that no other test uses.
