@@ -66,8 +66,6 @@ pub(super) struct Recorder {
     pub(super) stats: Stats,
     /// Until the host has met another node, it cannot tell that a failed one is gone for good.
     acquaintance: Acquaintance,
-    /// Whether the file had alive nodes. Each join then marks its node, to tell it from those that are no members.
-    marks_members: bool,
     pub(super) failure_clock: FailureClock,
 }
 
@@ -82,10 +80,8 @@ impl Recorder {
         let recovered = Position(1);
         let written = if start == LogStart::Missing { Position(0) } else { recovered };
         let acquaintance = Acquaintance::new(policy.identity.node().map(|own| own.as_bytes()));
-        // The state may be a clone of another engine's.
-        state.alive.clear_marks();
+        state.alive.begin_run();
         Self {
-            marks_members: !state.is_empty(),
             missing: Missing::new(&policy, &state),
             sightings: Sightings::new(&policy, &mut state),
             policy,
@@ -203,9 +199,7 @@ impl Recorder {
 
     /// Returns the alive nodes whose join was recorded in this run.
     pub(super) fn members(&self) -> impl Iterator<Item = Member<'_>> {
-        let alive = &self.state.alive;
-        let places = alive.places().filter(|&place| !self.marks_members || alive.is_marked(place));
-        places.filter_map(|place| alive.at(place)).map(|(name, addr)| Member::trusted(name, addr))
+        self.state.alive.joined().map(|(name, addr)| Member::trusted(name, addr))
     }
 
     /// Drops all failed nodes that have expired. A run may have no join that is late enough for that.
@@ -228,9 +222,7 @@ impl Recorder {
         if let Some(sightings) = &mut self.sightings {
             sightings.note(now.instant, change.hash, is_new);
         }
-        if self.marks_members {
-            self.state.alive.mark(&change);
-        }
+        self.state.alive.note_join(&change);
         self.acquaintance.meet(now.instant, member.name().as_bytes());
         self.forget_old(now, FORGOTTEN_PER_JOIN);
     }

@@ -21,7 +21,8 @@ pub(crate) struct Table {
     pub(super) index: Index,
     pub(super) arena: Arena,
     pub(super) hasher: Seeds,
-    has_marks: bool,
+    /// Whether the run began with alive nodes. Otherwise each alive node has joined in it, and needs no mark.
+    marks_joins: bool,
 }
 
 /// The secrets of the hash function.
@@ -52,7 +53,7 @@ impl Table {
     }
 
     fn with(hasher: Seeds) -> Self {
-        Self { index: Index::new(), arena: Arena::new(), hasher, has_marks: false }
+        Self { index: Index::new(), arena: Arena::new(), hasher, marks_joins: false }
     }
 
     /// Returns the change that sets or removes the address of a node.
@@ -135,24 +136,31 @@ impl Table {
         }
     }
 
-    /// Marks the node of a change that was just made. The mark is no part of the state, and takes no memory.
-    pub(crate) fn mark(&mut self, change: &Change<'_>) {
-        if let Some(place) = self.find(change.hash, change.name) {
-            self.arena.mark(place);
-            self.has_marks = true;
-        }
-    }
-
-    pub(crate) fn clear_marks(&mut self) {
-        if core::mem::take(&mut self.has_marks) {
+    /// Begins a run, in which no node has joined yet.
+    pub(crate) fn begin_run(&mut self) {
+        // The table may be a clone from another run.
+        if self.marks_joins {
             for place in self.places().collect::<Vec<_>>() {
                 self.arena.unmark(place);
             }
         }
+        self.marks_joins = self.len() > 0;
     }
 
-    pub(crate) fn is_marked(&self, place: Place) -> bool {
-        self.arena.is_marked(place)
+    /// Notes that the node of a change that was just made has joined. That is no part of the state, and takes no memory.
+    #[inline]
+    pub(crate) fn note_join(&mut self, change: &Change<'_>) {
+        if self.marks_joins
+            && let Some(place) = self.find(change.hash, change.name)
+        {
+            self.arena.mark(place);
+        }
+    }
+
+    /// Returns the alive nodes that have joined in this run.
+    pub(crate) fn joined(&self) -> impl Iterator<Item = (Name<'_>, Addr<'_>)> {
+        let places = self.places().filter(|&it| !self.marks_joins || self.arena.is_marked(it));
+        places.filter_map(|place| self.at(place))
     }
 
     pub(crate) fn clear(&mut self) {

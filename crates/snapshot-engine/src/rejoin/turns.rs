@@ -82,12 +82,11 @@ impl Turns {
 /// Returns the groups whose nodes are more promising than those of this group.
 const fn rivals(group: Group, situation: Situation) -> &'static [Group] {
     match (group, situation) {
-        (Seed, _) | (Stored, Situation::Starting { .. }) => &[],
         // The first three groups then have only the failed nodes of the file.
         (Latest, Situation::Starting { has_ranking: false }) => &[Stored],
         (Recent, Situation::Starting { has_ranking: false }) => &[Stored, Latest],
         (Earlier, Situation::Starting { has_ranking: false }) => &[Stored, Latest, Recent],
-        (Latest, _) => &[],
+        (Seed | Latest, _) | (Stored, Situation::Starting { .. }) => &[],
         (Recent | Stored, _) => &[Latest],
         (Earlier, _) => &[Latest, Recent],
     }

@@ -421,7 +421,7 @@ fn an_event_that_changes_nothing_has_the_position_of_the_last_one() {
 
 #[test]
 fn the_members_are_the_nodes_that_have_joined_in_this_run() {
-    let file: String = (0..6000).map(|n| format!("alive: node-{n} h:1\n")).collect();
+    let file = (0..6000).map(|n| format!("alive: node-{n} h:1\n")).collect::<Vec<_>>().concat();
     let policy = policy(|_| {});
     let mut driver = Driver::open(&policy, &sealed(file.as_bytes())).without_ledger();
     // Some get a longer address, and most others go, so that the members move in memory.

@@ -26,10 +26,10 @@ struct Agent {
 
 impl Agent {
     /// Starts with this many alive nodes in its file that are dead, and this many dead seeds.
-    fn start(stale: usize, seeds: usize, seed: u64) -> Self {
+    fn start(dead: usize, seeds: usize, seed: u64) -> Self {
         let policy = policy(|it| it.identity = Identity::of_node("own").unwrap());
         let mut state = State::new(&policy, seed);
-        for n in 0..stale {
+        for n in 0..dead {
             state
                 .apply(&Record::parse(format!("alive: stale-{n} stale-{n}:1").as_bytes()).unwrap());
         }
@@ -174,6 +174,25 @@ fn an_agent_whose_large_cluster_falls_apart_does_not_finish_its_long_pause() {
     agent.dial(10 * HOUR);
     agent.record("peer", 4998, false);
     assert!(agent.dial(MINUTE).iter().any(|it| it.1 == "peer-4997:1"));
+}
+
+#[test]
+fn the_28_nodes_before_the_last_four_are_dialled_as_often_as_the_guide_says() {
+    for (seeds, limit) in [(0, 20 * MINUTE), (20, HOUR)] {
+        for peers in [0, 1] {
+            let mut agent = Agent { timeout: 10 * SECOND, ..Agent::start(300, seeds, 7) };
+            agent.record("peer", 1, true);
+            agent.lose("worker", 10_000);
+            agent.dial(HOUR);
+            agent.lose("recent", 28);
+            agent.lose("last", 4 - usize::from(peers == 0));
+            agent.record("peer", 1 - peers, false);
+            let (begin, contacts) = (agent.now, agent.dial(5 * HOUR));
+            let gap = |n| longest_gap([begin, agent.now], &contacts, &format!("recent-{n}:1"));
+            let gap = (0..28).map(gap).max().unwrap();
+            assert!(gap <= limit, "{gap:?} with {seeds} seeds and {peers} peers");
+        }
+    }
 }
 
 proptest! {

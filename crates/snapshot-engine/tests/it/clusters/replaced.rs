@@ -98,6 +98,7 @@ fn with_pools(seed: u64) -> (Settings, Vec<Step>) {
 
 /// Returns the sorted times until the clusters are whole. Checks that a cluster stays split only if no agent has a valid
 /// address of the other side.
+#[expect(clippy::print_stdout, reason = "the figures are in PERFORMANCE")]
 fn times(title: &str, count: u64, history: impl Fn(u64) -> (Settings, Vec<Step>)) -> Vec<Duration> {
     let mut times = Vec::new();
     for seed in 0..count {
