@@ -10,8 +10,8 @@ use core::mem::take;
 use core::ops::Index;
 use core::time::Duration;
 
-use super::FIRST_WAIT;
 use super::groups::{Group, LATEST, LastAlive, Missing, regroup};
+use super::{FIRST_WAIT, LAST_WAIT};
 use crate::Instant;
 
 /// A node or a seed.
@@ -149,7 +149,7 @@ impl Targets {
         });
     }
 
-    /// Makes the resting targets, the seeds and the nodes of the first two groups due at once, with the first back-off.
+    /// Makes the resting targets, the seeds that answer and the nodes of the first two groups due at once, with the first back-off.
     ///
     /// Untried nodes go to the front of their queues. The others keep their places if they are due already, so that each is
     /// reached even if the host is isolated often.
@@ -159,6 +159,9 @@ impl Targets {
         let queues =
             [Group::Seed, Group::Latest, Group::Recent].map(|it| &self.queues[it as usize]);
         let waiting = queues.into_iter().flatten().map(|&(.., index)| index);
+        // A seed that is silent keeps its back-off, or it would take most turns of a host that is isolated often.
+        let waiting =
+            waiting.filter(|&it| !self.all[it].is_seed() || self.all[it].wait > 2 * LAST_WAIT);
         let resting = self.by_addr.iter().flatten().map(|&(_, index)| index);
         for index in waiting.chain(resting).collect::<Vec<_>>() {
             self.change(index, |target| {

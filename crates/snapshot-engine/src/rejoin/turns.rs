@@ -15,6 +15,7 @@ pub(super) enum Situation {
 }
 
 /// A group, the number of turns that it takes in a row, and the number that it then leaves to the groups after it.
+/// A group that leaves none pays for its turns with [`CREDIT`].
 type Share = (Group, u8, u8);
 
 /// Any ranking can be wrong, as after a whole pool was retired. So two of three attempts follow the random order of
@@ -23,24 +24,32 @@ const STARTING: [Share; Group::COUNT] =
     [(Seed, 1, 1), (Stored, 2, 1), (Latest, 1, 2), (Recent, 1, 1), (Earlier, 1, 1)];
 
 /// With a timeout of 10 s, each of the latest nodes is dialled every 80 s.
-const LATEST_FIRST: [Share; Group::COUNT] =
+const CONNECTED: [Share; Group::COUNT] =
     [(Latest, 1, 1), (Seed, 1, 1), (Recent, 1, 1), (Earlier, 1, 1), (Stored, 1, 1)];
 
-/// Without a peer, the older nodes matter more. With a timeout of 10 s, each of the latest nodes is still dialled every 120 s,
-/// and the seeds get half of all turns.
+/// Without a peer, the seeds and the older nodes matter more. The latest nodes get only their [`CREDIT`].
 const ISOLATED: [Share; Group::COUNT] =
-    [(Latest, 1, 2), (Seed, 3, 1), (Recent, 1, 1), (Earlier, 1, 1), (Stored, 1, 1)];
+    [(Seed, 1, 1), (Latest, 1, 0), (Recent, 1, 1), (Earlier, 1, 1), (Stored, 1, 1)];
 
-/// For each group, the number of turns since its [`Share`] began.
+/// What the latest nodes earn in each turn of any group, and what a turn costs them. Four of their turns then take at most
+/// twelve in all, even if a seed delays the last one: two minutes with a timeout of 10 s.
+const CREDIT: u8 = 4;
+const COST: u8 = 11;
+
+/// Which group is next.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Turns([u8; Group::COUNT]);
+pub(super) struct Turns {
+    /// For each group, the number of turns since its [`Share`] began.
+    taken: [u8; Group::COUNT],
+    credit: u8,
+}
 
 /// A node comes before the first seed, so that agents which start together do not all join at the same one.
 impl Default for Turns {
     fn default() -> Self {
-        let mut turns = [0; Group::COUNT];
-        turns[Seed as usize] = 1;
-        Self(turns)
+        let mut taken = [0; Group::COUNT];
+        taken[Seed as usize] = 1;
+        Self { taken, credit: COST }
     }
 }
 
@@ -54,26 +63,28 @@ impl Turns {
         situation: Situation,
         first: impl Fn(Group) -> Option<(Instant, usize)>,
     ) -> Option<usize> {
-        let has_older = [Recent, Earlier, Stored].into_iter().any(|group| first(group).is_some());
         let shares = match situation {
             Situation::Starting { .. } => STARTING,
-            Situation::Isolated if has_older => ISOLATED,
-            Situation::Connected | Situation::Isolated => LATEST_FIRST,
+            Situation::Connected => CONNECTED,
+            Situation::Isolated => ISOLATED,
         };
         let ready = shares.map(|(group, ..)| {
             let (due, index) = first(group)?;
             let mut rivals = rivals(group, situation).iter().filter_map(|&rival| first(rival));
             rivals.all(|(at, _)| due < at).then_some(index)
         });
+        self.credit = self.credit.min(COST + CREDIT - 1) + CREDIT;
         for (place, (group, own, others)) in shares.into_iter().enumerate() {
-            let turns = &mut self.0[group as usize];
-            *turns = if *turns < own + others { *turns } else { 0 };
+            let taken = &mut self.taken[group as usize];
+            *taken = if *taken < own + others { *taken } else { 0 };
+            let has_turn = *taken < own && (others > 0 || self.credit >= COST);
             let is_last = ready[place + 1..].iter().all(Option::is_none);
-            if ready[place].is_some() && (*turns < own || is_last) {
-                *turns = own.min(*turns + 1);
+            if ready[place].is_some() && (has_turn || is_last) {
+                *taken = own.min(*taken + 1);
+                self.credit = self.credit.saturating_sub(if group == Latest { COST } else { 0 });
                 return ready[place];
             }
-            *turns += u8::from(*turns >= own);
+            *taken += u8::from(*taken >= own);
         }
         None
     }

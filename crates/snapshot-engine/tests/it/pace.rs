@@ -178,7 +178,7 @@ fn an_agent_whose_large_cluster_falls_apart_does_not_finish_its_long_pause() {
 
 #[test]
 fn the_28_nodes_before_the_last_four_are_dialled_as_often_as_the_guide_says() {
-    for (seeds, limit) in [(0, 20 * MINUTE), (20, HOUR)] {
+    for (seeds, limit) in [(0, 20 * MINUTE), (20, 70 * MINUTE)] {
         for peers in [0, 1] {
             let mut agent = Agent { timeout: 10 * SECOND, ..Agent::start(300, seeds, 7) };
             agent.record("peer", 1, true);

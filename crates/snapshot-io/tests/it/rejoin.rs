@@ -135,9 +135,13 @@ fn an_event_loop_polls_contacts_and_their_time() {
         contact.finish(true);
     }
     assert!(rejoiner.poll_timeout().is_some_and(|time| time <= Duration::from_secs(1)));
-    test_support::wait_until("the retry", || rejoiner.poll_timeout() == Some(Duration::ZERO));
-    let retry = rejoiner.poll_contact().unwrap();
-    assert_eq!(retry.name(), silent);
+    log.record_alive("seed", "seed:1").unwrap();
+    let mut retry = None;
+    test_support::wait_until("the retry", || {
+        retry = rejoiner.poll_contact();
+        retry.is_some()
+    });
+    assert_eq!(retry.as_ref().unwrap().name(), silent);
 
     drop((retry, log));
     assert_eq!(rejoiner.poll_timeout(), None, "the snapshot is closed");
