@@ -94,16 +94,12 @@ impl Node {
         }
         let scheduled = iter::from_fn(|| self.runtime.to_schedule());
         self.timers.extend(scheduled.map(|(after, timer)| (now + after, timer)));
-        let mut has_changed = false;
+        let has_news = self.runtime.backlog() > 0;
         while let Some(heard) = self.runtime.to_notify() {
             match heard {
-                Heard::MemberUp(_) | Heard::MemberDown(_) => has_changed = true,
-                Heard::Rename(old, new) => {
-                    // Another node may have taken the address. No `MemberDown` comes for the old one.
-                    if old.node != new.node {
-                        _ = self.log.record_gone(name(old.node));
-                    }
-                    has_changed = true;
+                // Another node has taken the address, so the old one never returns.
+                Heard::Rename(old, new) if old.node != new.node => {
+                    _ = self.log.record_gone(name(old.node));
                 }
                 Heard::Defunct => {
                     let life = self.log.next_incarnation().wait(TIMEOUT)?;
@@ -113,7 +109,7 @@ impl Node {
                 _ => {}
             }
         }
-        if has_changed {
+        if has_news {
             // A node that has moved is in the set twice for a while, and its newest life must come last.
             let mut live: Vec<_> = self.foca.iter_members().map(foca::Member::id).collect();
             live.sort_by_key(|id| id.life);
