@@ -169,12 +169,15 @@ fn the_incarnation_follows_the_snapshot_into_a_new_directory() {
         let dir = tempfile::tempdir().unwrap();
         let (data, path) = (dir.path().join("data"), dir.path().join("data/snap"));
         fs::create_dir(&data).unwrap();
-        let mut log = open(&path);
+        let open = || Options::new().check_interval(Duration::ZERO).open(&path).unwrap().0;
+        let mut log = open();
         assert_eq!(next(&log), 1);
         if !is_requested_in_this_run {
             log.close().wait(DEADLINE).unwrap();
-            log = open(&path);
+            log = open();
         }
+        // The writer must be idle, because its calls fail in the moment without a directory.
+        log.sync().wait(DEADLINE).unwrap();
         fs::rename(&data, dir.path().join("old")).unwrap();
         fs::create_dir(&data).unwrap();
         log.sync().wait(DEADLINE).unwrap();
