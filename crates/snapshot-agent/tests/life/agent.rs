@@ -7,6 +7,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::LazyLock;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
+use std::time::Instant;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -165,8 +166,9 @@ impl Agent {
     /// Waits for the next log line with these words.
     #[track_caller]
     pub(crate) fn log_line(&self, words: &str) -> String {
+        let end = Instant::now() + TIMEOUT;
         loop {
-            match self.log.recv_timeout(TIMEOUT) {
+            match self.log.recv_timeout(end.saturating_duration_since(Instant::now())) {
                 Ok(line) if line.contains(words) => return line,
                 Ok(_) => {}
                 Err(error) => panic!("{error}: no log line with {words:?}"),
