@@ -36,8 +36,10 @@ pub(crate) async fn run(agent: Arc<Agent>) {
 /// Reports the rejoin once: after the first successful contact, or when all nodes have contacted this agent first.
 pub(crate) async fn report(agent: &Agent) {
     let Search { rejoiner, tried, reached, is_unreported } = &agent.search;
-    let is_back = reached.load(Ordering::Relaxed) > 0 || rejoiner.wanted() == 0;
-    if is_back && is_unreported.swap(false, Ordering::Relaxed) {
+    let is_back = || reached.load(Ordering::Relaxed) > 0 || rejoiner.wanted() == 0;
+    // Each member event comes here, and `wanted` takes the lock of the rejoiner.
+    let is_due = is_unreported.load(Ordering::Relaxed) && is_back();
+    if is_due && is_unreported.swap(false, Ordering::Relaxed) {
         let (tried, members) = (tried.load(Ordering::Relaxed), agent.alive().await);
         info!(tried, members, "rejoined the cluster");
         agent.delivery.send(&Line::Rejoined { tried, members }, None);
