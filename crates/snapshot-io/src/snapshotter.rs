@@ -136,7 +136,7 @@ impl Snapshotter {
         position
     }
 
-    /// Records an event, and leaves it to the caller to tell the rejoiners.
+    /// Records an event, and leaves it to the caller to notify the rejoiners.
     #[inline]
     pub(crate) fn record_only(&self, event: Event<'_>) -> Position {
         self.record_locked(self.0.shared.lock(), event)
@@ -189,6 +189,7 @@ impl Snapshotter {
         position
     }
 
+    /// Records events, and leaves it to the caller to notify the rejoiners.
     fn record_all_only(&self, events: &[Event<'_>]) -> Position {
         /// Number of events per lock, so that other threads can take it in between.
         const AT_A_TIME: usize = 64;

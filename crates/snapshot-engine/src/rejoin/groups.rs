@@ -17,7 +17,8 @@ use crate::nodes::MAX_RANKED;
 pub(super) const LATEST: usize = 4;
 
 /// The minimum number of nodes in the first two groups together. Nodes on this side of a partition may outlive the peers
-/// on the other side. With a timeout of 10 s, a round through this many takes a quarter of an hour.
+/// on the other side. With a timeout of 10 s, a round through this many takes up to 20 minutes, and longer
+/// beside dead seeds.
 const RECENT: usize = 32;
 
 /// The time within which the failures of one outage are reported. A host that is cut off probes its members one after
@@ -49,7 +50,7 @@ const OF_NODES: [Group; 3] = [Group::Latest, Group::Recent, Group::Earlier];
 /// The missing nodes of each group in [`OF_NODES`], each with its place in the order of contacts and its index.
 pub(super) type Missing = [BTreeSet<(LastAlive, usize)>; OF_NODES.len()];
 
-/// When a node was last alive, on a clock that runs only while the host has another member.
+/// When a node was last alive, on a clock that runs only while the host has a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LastAlive {
     /// A failure in the file is before the start of that clock.

@@ -67,8 +67,9 @@ pub(super) struct Targets {
     by_addr: Option<BTreeSet<(u64, usize)>>,
     /// Whether the missing nodes have changed since the groups were assigned.
     has_changed: bool,
-    /// The numbers of nodes and of seeds that wait or are in progress.
-    open: [usize; 2],
+    /// The number of targets that wait or are in progress, and of the nodes among them.
+    open: usize,
+    open_nodes: usize,
     in_progress: usize,
     members: usize,
     stored: usize,
@@ -149,11 +150,12 @@ impl Targets {
         });
     }
 
-    /// Makes the resting targets, the seeds that answer and the nodes of the first two groups due at once, with the first back-off.
+    /// Handles that the host has lost its last peer. The resting targets, the seeds that answer, and the latest and recent
+    /// nodes are due at once, with the first back-off.
     ///
     /// Untried nodes go to the front of their queues. The others keep their places if they are due already, so that each is
     /// reached even if the host is isolated often.
-    pub(super) fn hurry(&mut self, now: Instant) {
+    pub(super) fn handle_isolation(&mut self, now: Instant) {
         self.assign_groups();
         let front = self.earliest_due().map_or(now, |due| due.min(now));
         let queues =
@@ -178,7 +180,7 @@ impl Targets {
 
     /// Moves the missing nodes to the groups that their order gives them now.
     pub(super) fn assign_groups(&mut self) {
-        // So few of them need no group of their own. They were alive at the last stop, so they are among the latest.
+        // The last few stored nodes join the latest ones, because they were alive at the last stop.
         if (1..=LATEST).contains(&self.stored) {
             for index in 0..self.all.len() {
                 if self.all[index].is_stored {
@@ -227,12 +229,12 @@ impl Targets {
 
     /// Returns the number of targets that wait or are in progress.
     pub(super) const fn open(&self) -> usize {
-        self.open[0] + self.open[1]
+        self.open
     }
 
     /// Returns the number of nodes among the [`open`](Self::open) targets.
     pub(super) const fn open_nodes(&self) -> usize {
-        self.open[0]
+        self.open_nodes
     }
 
     pub(super) const fn in_progress(&self) -> usize {
@@ -283,7 +285,8 @@ impl Targets {
         };
         let target = &self.all[index];
         let Target { group, phase, last_alive, failure, is_stored, .. } = *target;
-        count(&mut self.open[usize::from(target.is_seed())], target.is_open());
+        count(&mut self.open, target.is_open());
+        count(&mut self.open_nodes, target.is_open() && !target.is_seed());
         count(&mut self.in_progress, phase == Phase::InProgress);
         count(&mut self.members, phase == Phase::Member);
         count(&mut self.stored, is_stored);

@@ -19,7 +19,7 @@ pub(super) enum Situation {
 type Share = (Group, u8, u8);
 
 /// Any ranking can be wrong, as after a whole pool was retired. So two of three attempts follow the random order of
-/// [`Stored`], and a live node is reached at most 1.5 times later than in that order alone.
+/// [`Stored`], and reaching a live node takes at most 1.5 times as long as in that order alone.
 const STARTING: [Share; Group::COUNT] =
     [(Seed, 1, 1), (Stored, 2, 1), (Latest, 1, 2), (Recent, 1, 1), (Earlier, 1, 1)];
 
@@ -93,7 +93,7 @@ impl Turns {
 /// Returns the groups whose nodes are more promising than those of this group.
 const fn rivals(group: Group, situation: Situation) -> &'static [Group] {
     match (group, situation) {
-        // The first three groups then have only the failed nodes of the file.
+        // Without a ranking, these three groups have only the failed nodes of the file.
         (Latest, Situation::Starting { has_ranking: false }) => &[Stored],
         (Recent, Situation::Starting { has_ranking: false }) => &[Stored, Latest],
         (Earlier, Situation::Starting { has_ranking: false }) => &[Stored, Latest, Recent],

@@ -126,7 +126,7 @@ fn a_seed_that_answers_but_is_no_member_is_dialled_slowly() {
     assert!(agent.dial(SECOND).iter().any(|it| it.1 == "seed-0:1"), "the agent is isolated");
 }
 
-/// 50 agents stand for all, so each of their contacts counts a hundred times.
+/// It simulates 50 of the agents, and counts each of their contacts a hundred times.
 #[test]
 fn five_thousand_agents_together_dial_a_dead_node_about_once_a_second() {
     for others in [0, 3, 800] {
