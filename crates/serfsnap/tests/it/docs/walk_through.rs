@@ -213,7 +213,7 @@ fn a_drill_leaves_the_running_original_its_keys_and_members() {
             assert_eq!(server.members(Pool::Lan), SERVERS.map(|name| (name.to_owned(), "alive")));
             assert_eq!(server.voters(), raft_addresses(cluster));
             assert_eq!(server.own_copy("newer").as_deref(), Some("value"));
-            assert_eq!(server.own_keys("after"), Some(Vec::new()));
+            assert_eq!(server.own_keys("serfsnap-check"), Some(Vec::new()));
         }
         let members = product.choose("consul members", "nomad server members");
         assert!(!spare.run(&format!("ip netns exec drill {members}")).contains("s2"));
@@ -521,7 +521,8 @@ fn lasting<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<String> {
         let word = word.trim_matches(['(', ')', ',', '.']);
         let is_id =
             word.len() >= 8 && word.chars().all(|c| c.is_ascii_hexdigit() || "-:TZ".contains(c));
-        is_id || word.contains("/serfsnap-recover/001-") || ["leader", "follower"].contains(&word)
+        let has_time = word.contains("/serfsnap-recover/001-") || word.contains("serfsnap-check/");
+        is_id || has_time || ["leader", "follower"].contains(&word)
     };
     let line = |line: &str| {
         let has_index = line.contains(" voter ") || line.contains(" index ");

@@ -96,9 +96,9 @@ impl Site {
         page.printed(first, "verify", 0);
         write("saved");
         let earlier = first.run("cksum < nomad-backup/nomad.snap");
-        let refused = first.output(&page.commands("backup")[1]);
+        let refused = first.output(&page.commands("backup")[0]);
         assert!(
-            !refused.status.success() && format!("{refused:?}").contains("already exists"),
+            !refused.status.success() && format!("{refused:?}").contains("File exists"),
             "{refused:?}"
         );
 
