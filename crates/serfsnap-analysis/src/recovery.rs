@@ -20,7 +20,9 @@ pub mod outside;
 mod owners;
 pub mod page;
 pub mod places;
+pub mod progress;
 pub mod snapshot;
+pub mod undo_loss;
 pub mod undo_record;
 mod view;
 

@@ -49,6 +49,8 @@ pub struct Extras {
     pub free_pages: Option<Vec<u64>>,
     /// Whether there is a bucket that Raft does not read, with another one in it.
     pub has_other_bucket: bool,
+    /// Whether the server has voted in its current term.
+    pub has_vote: bool,
 }
 
 type Pair = (Vec<u8>, Vec<u8>);
@@ -69,7 +71,9 @@ impl RaftDb {
             let extensions = extras.extensions.get(&entry.index).map(Vec::as_slice);
             Some((entry.index.to_be_bytes().into(), entry.encode(time.unwrap_or(TIME), extensions)))
         });
-        let conf = [(b"CurrentTerm".to_vec(), self.term.to_be_bytes().to_vec())];
+        let keys = ["CurrentTerm"].into_iter().chain(extras.has_vote.then_some("LastVoteTerm"));
+        let conf: Vec<Pair> =
+            keys.map(|key| (key.into(), self.term.to_be_bytes().into())).collect();
         // Small buckets lie within their value.
         let conf = [vec![0; UNIT_BYTES], page(LEAF, &conf, 0)].concat();
         let logs = [self.tree(&mut file, LEAF, logs), vec![0; 8]].concat();

@@ -1,6 +1,6 @@
 //! The record of a recovery in a data directory, from which an interrupted one continues.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -12,6 +12,7 @@ use serfsnap_files::tree;
 
 use super::LongLists;
 use super::old_facts::OldFacts;
+use super::progress::Progress;
 
 /// The maximum size of a journal, which is eight times that of the largest facts that `doctor` reads.
 const MAX_BYTES: u64 = 256 << 20;
@@ -26,8 +27,17 @@ pub struct Journal {
     /// The facts of other machines that the plan makes outdated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub old_facts: Vec<OldFacts>,
+    /// The [checksum](super::progress::checksum) of each server from which the plan was made. Version 0.7.0 has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub servers: Vec<u32>,
+    /// Whether the plan had servers that were only given as facts. Version 0.7.0 does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub has_other_machines: Option<bool>,
     /// The servers of the `peers.json` that the plan gives this directory.
     pub peers: Option<Vec<Server>>,
+    /// The number of servers in the plan's `peers.json`, also if only others get it, or 0. Version 0.7.0 has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer_count: Option<usize>,
     /// Set if this recovery or an earlier one has emptied the log. Without a folder, it was this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub emptied: Option<Emptied>,
@@ -41,6 +51,9 @@ pub struct Journal {
     pub after: Option<Facts>,
     /// What an undo needs. Version 0.2.0 has it only in `undo.sh`.
     pub undo: Option<super::undo_record::Record>,
+    /// How far the server had run when an undo began, so that a repeated undo gives up no later writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before_undo: Option<Progress>,
     /// The folder with the journal and the old files.
     #[serde(skip)]
     pub folder: PathBuf,
@@ -49,24 +62,33 @@ pub struct Journal {
 impl Journal {
     /// Reads the newest journal. A folder without one is from a recovery that was undone, or that changed nothing.
     pub fn newest(directory: &Path) -> Result<Option<Self>, Failure> {
+        Self::newest_first(directory)?.next().transpose()
+    }
+
+    /// Reads the journals of a directory one by one.
+    pub(super) fn newest_first(
+        directory: &Path,
+    ) -> Result<impl Iterator<Item = Result<Self, Failure>> + use<>, Failure> {
         let all = directory.join(UNDO_FOLDER);
-        let failed = |path: &Path, error: Cause| {
-            Failure::at(path, error).context("cannot read the record of an earlier recovery")
-        };
         let folders = match tree::entries(&all) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            entries => entries.map_err(|error| failed(&all, error.into()))?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            entries => entries.map_err(|error| not_read(&all, error.into()))?,
         };
         let journals = folders.iter().map(|folder| folder.join(JOURNAL));
-        let Some(path) = journals.filter(|path| tree::is_file(path)).max() else { return Ok(None) };
-        if tree::size_bytes(&path) > MAX_BYTES {
+        let paths: BTreeSet<_> = journals.filter(|path| tree::is_file(path)).collect();
+        Ok(paths
+            .into_iter()
+            .rev()
+            .map(|path| Self::read(&path).map_err(|why| not_read(&path, why))))
+    }
+
+    fn read(path: &Path) -> Result<Self, Cause> {
+        if tree::size_bytes(path) > MAX_BYTES {
             let why = format!("it has more than {} MiB; restore it from a backup", MAX_BYTES >> 20);
-            return Err(failed(&path, why.into()));
+            return Err(why.into());
         }
-        let file = tree::open(&path).map_err(|error| failed(&path, error.into()))?;
-        let journal: Self = serde_json::from_reader(io::BufReader::new(file))
-            .map_err(|error| failed(&path, error.into()))?;
-        Ok(Some(Self { folder: path.with_file_name(""), ..journal }))
+        let journal: Self = serde_json::from_reader(io::BufReader::new(tree::open(path)?))?;
+        Ok(Self { folder: path.with_file_name(""), ..journal })
     }
 
     /// Adds what the files alone do not show: that a wiped directory is a server's, whose `peers.json` it has, where
@@ -113,9 +135,51 @@ impl Journal {
     ///
     /// The facts of a finished recovery of another edition never match, so its directory gets a new plan.
     pub(super) fn explains(&self, now: &Facts) -> bool {
-        let is_untouched =
-            || !now.is_running && (self.has_same_log(now) || now.raft == Raft::Empty);
+        let is_untouched = || {
+            !now.is_running
+                && !self.has_new_vote(now)
+                && (self.has_same_log(now) || now.raft == Raft::Empty)
+        };
         self.after.as_ref().map_or_else(is_untouched, |after| after.matches(now))
+    }
+
+    /// Returns whether an undo has begun to change files, and has not ended.
+    pub(super) fn is_undoing(&self) -> bool {
+        self.undo.as_ref().is_some_and(|record| record.is_begun)
+    }
+
+    /// Returns whether Raft has run in the directory since the recovery began, or since an interrupted undo began.
+    pub fn has_run(&self, now: &Facts) -> bool {
+        if let Some(after) = self.after.as_ref().filter(|_| !self.is_undoing()) {
+            // Another edition can describe the same log in other words.
+            let has_other_log = if after.is_current() {
+                now.raft != after.raft
+            } else {
+                Progress::of(now).log != Progress::of(after).log
+            };
+            // A server without entries may still have voted. It creates `peers.info` at its first start.
+            let has_started = now.has_peers_info && !after.has_peers_info;
+            return has_other_log || has_started || self.has_new_vote(now);
+        }
+        // Halfway, the log can be missing or lack a part. Only one that has advanced shows a run.
+        let log = Progress::of(now).log;
+        let has_advanced = log.is_some() && self.known_progress().all(|known| known.log != log);
+        (has_advanced && !self.has_same_log(now)) || self.has_new_vote(now)
+    }
+
+    /// Returns whether the server has taken part in an election, which shows also if its log is empty or damaged.
+    ///
+    /// The logs that a recovery writes have no vote, and the facts of some other editions leave it out.
+    fn has_new_vote(&self, now: &Facts) -> bool {
+        let ballot = &now.details.raft.ballot;
+        self.before.is_current()
+            && ballot.as_ref().is_some_and(|ballot| ballot.vote_term > 0)
+            && self.known_progress().all(|known| known.ballot != *ballot)
+    }
+
+    /// Returns the states that the directory has had without a run of its server.
+    fn known_progress(&self) -> impl Iterator<Item = Progress> {
+        self.after.iter().chain([&self.before]).map(Progress::of).chain(self.before_undo.clone())
     }
 
     /// Returns whether the log is the one from before, or the empty one with which the server goes back to a snapshot.
@@ -154,4 +218,8 @@ impl Journal {
             Failure::new(error).context("the record of the recovery cannot be made")
         })
     }
+}
+
+fn not_read(path: &Path, cause: Cause) -> Failure {
+    Failure::at(path, cause).context("cannot read the record of an earlier recovery")
 }

@@ -239,7 +239,7 @@ impl DataDirectory {
     }
 
     /// Ends an undo. Without its journal, a recovery no longer counts.
-    pub fn retire_journal(self) -> io::Result<()> {
+    pub fn retire_journal(&self) -> io::Result<()> {
         tree::rename(&self.undo.join(JOURNAL), &self.undo.join("journal.undone"))
     }
 

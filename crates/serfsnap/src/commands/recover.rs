@@ -15,7 +15,7 @@ use serde_json::json;
 use serfsnap_analysis::recovery::journal::Journal;
 use serfsnap_analysis::recovery::old_facts::OldFacts;
 use serfsnap_analysis::recovery::undo_record::Record;
-use serfsnap_analysis::recovery::{AddressWarning, Case, gather, snapshot};
+use serfsnap_analysis::recovery::{AddressWarning, Case, gather, progress, snapshot};
 use serfsnap_files::failure::{CODE, Failure, Outcome, printed};
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::stdio::{Out, print_error};
@@ -30,7 +30,7 @@ use crate::case_output::{self, json};
 /// After a deleted raft.db or raft/wal, it lowers the term of the snapshot on which the writes since then rest.
 /// With --any-order, it empties every stale log, so that the servers may then start in any order.
 /// It never writes into an existing log of Raft and deletes nothing: old files go to serfsnap-recover/ in the data directory,
-/// from where --undo restores them. After an interruption, run the same command again.
+/// from where --undo restores them; if that would lose writes, it asks for --give-up-writes. After an interruption, run the same command again.
 /// For servers on several machines, copy the output of `serfsnap facts` of all of them to each, and run the same
 /// command on each before you start any. Facts that no longer match the directory are refused.
 /// Without --yes, the command only shows the plan, and exits 1 if it would change a file.
@@ -49,8 +49,12 @@ pub(crate) struct Args {
     assume_stopped: bool,
 
     /// Put back the files from before the recovery that has this folder in serfsnap-recover/, as its undo.sh does
-    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["paths", "Flags", "format", "json"])]
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["paths", "Flags"])]
     undo: Option<PathBuf>,
+
+    /// Agree to lose the writes since that recovery; a refused --undo names them, and prints this value
+    #[arg(long, value_name = "STATE", requires = "undo", conflicts_with_all = ["paths", "Flags"])]
+    give_up_writes: Option<String>,
 }
 
 const EXAMPLES: &str = "\
@@ -70,7 +74,7 @@ Exit codes: 0 done, or nothing to change; 1 without --yes if there are changes; 
 
 pub(crate) fn run(args: &Args) -> Outcome {
     if let Some(folder) = &args.undo {
-        return undo::run(folder, args.yes, args.assume_stopped);
+        return undo::run(folder, args);
     }
     let case = &Case::only(args.shared.cases(true)?)?;
     let is_refused = case.plan.refusal.is_some();
@@ -218,21 +222,28 @@ fn finished_folders(case: &Case) -> Vec<PathBuf> {
 fn begin(case: &Case, agent: usize, directory: &mut DataDirectory) -> Result<Journal, Failure> {
     let record = Record::new(case, agent, actions(case, agent), directory)?;
     let files = record.files.clone();
-    let peers = actions(case, agent).find_map(|action| match action {
+    let peers_in = |action: &Action| match action {
         Action::WritePeers { servers, .. } => Some(servers.clone()),
         _ => None,
-    });
+    };
+    let any_peers = case.plan.steps.iter().find_map(|step| peers_in(&step.action));
     let member = case.plan.agents.iter().find(|member| member.agent == agent);
     let journal = Journal {
         plan: case.plan.id.clone(),
         before: case.given[agent].facts.clone(),
         old_facts: OldFacts::for_journal(case, agent),
-        peers,
+        servers: progress::of_servers(&case.given),
+        has_other_machines: Some(
+            case.given.iter().any(|given| given.facts.is_server && given.directory.is_none()),
+        ),
+        peers: actions(case, agent).find_map(peers_in),
+        peer_count: Some(any_peers.map_or(0, |peers| peers.len())),
         emptied: member.and_then(|member| member.emptied.clone()),
         server_names: case.plan.server_names.clone(),
         applied_map: case.applied_map.clone(),
         after: None,
         undo: Some(record),
+        before_undo: None,
         folder: PathBuf::new(),
     };
     directory.begin(actions(case, agent), &files, &journal.to_bytes(&case.lists)?)?;

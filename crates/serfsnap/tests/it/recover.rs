@@ -37,3 +37,5 @@ mod small_clusters;
 mod stored_plans;
 #[cfg(target_os = "linux")]
 mod undo;
+#[cfg(target_os = "linux")]
+mod undo_consent;

@@ -1,36 +1,33 @@
 //! `recover --undo`: makes one data directory as it was before a recovery, or refuses.
 //!
-//! Each server is undone alone, often on a machine of its own, and yet all must come to the same decision.
-//! So every server of a plan gets a journal, also one without a step, and the kind of the plan decides:
-//!
-//! - A plan with a `peers.json`, `--back-to` or `--any-order` may begin a new history, and every server keeps its whole `raft`.
-//!   All can return to the old history at any time.
-//!   For example, s1 is recovered alone, and the wiped s3 then fetches its log.
-//!   The undo gives s1 its old log, and leaves s3 empty again.
-//! - Any other plan continues the history, and copies no log. It can be undone only until Raft runs again.
-//!   For example, the damaged log of s3 moves away, and s3 then fetches and confirms new entries.
-//!   With its old files, s3 would forget what it has confirmed, while s1 and s2 cannot go back.
+//! Every server of a plan gets a journal, also one without a step. `undo_loss` decides whether its undo needs consent.
 //!
 //! The journal is marked before the first change, and renamed after the last.
-//! In between, no other command accepts the directory, and the undo can be repeated.
+//! In between, no other command accepts the directory unless its server runs, and the undo can be repeated.
 
 use std::io::{self, Write};
 use std::path::Path;
 
-use cluster_recovery::read::{self, DirectoryError};
 use cluster_recovery::{Facts, Log};
+use serde_json::json;
 use serfsnap_analysis::recovery::LongLists;
 use serfsnap_analysis::recovery::journal::Journal;
+use serfsnap_analysis::recovery::progress::Progress;
+use serfsnap_analysis::recovery::undo_loss::{Loss, Undo, present_facts};
 use serfsnap_analysis::recovery::undo_record::{Record, undo_command};
-use serfsnap_files::failure::{Cause, Failure, Outcome, printed};
+use serfsnap_files::failure::{CODE, Cause, Failure, Outcome, printed};
 use serfsnap_files::layout::{JOURNAL, is_undo_data};
 use serfsnap_files::output::escape::{shown, shown_path};
-use serfsnap_files::output::stdio::Out;
+use serfsnap_files::output::format::Format;
+use serfsnap_files::output::json;
+use serfsnap_files::output::stdio::{Out, Tone};
 use serfsnap_files::system::files::canonicalize;
 use serfsnap_files::write::{DataDirectory, refuse_if_open};
 
-/// Undoes the recovery that has this folder. Without `writes`, it only makes the checks.
-pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
+use super::Args;
+
+/// Undoes the recovery that has this folder. Without `--yes`, it only makes the checks.
+pub(super) fn run(given: &Path, args: &Args) -> Outcome {
     let label = shown_path(given);
     let refused = |why: Cause| Failure::at(given, why).context("not undone");
     let folder = canonicalize(given).map_err(|error| refused(error.into()))?;
@@ -43,9 +40,10 @@ pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
     let mut directory = DataDirectory::lock(path, [].iter())?;
     directory.resume(&folder);
     if !folder.join(JOURNAL).try_exists().map_err(|error| refused(error.into()))? {
-        return say(&format!("Nothing to undo: {label} is already undone, or changed nothing"), 0);
+        let text = format!("Nothing to undo: {label} is already undone, or changed nothing");
+        return say(args, &text, true);
     }
-    let mut journal =
+    let journal =
         Journal::newest(path)?.ok_or_else(|| refused("its journal is not a file".into()))?;
     if journal.folder != folder {
         let newer = undo_command(&journal.folder);
@@ -58,36 +56,34 @@ pub(super) fn run(given: &Path, writes: bool, assume_stopped: bool) -> Outcome {
     if now.is_running {
         return Err(refused("an agent still runs here; stop it first".into()));
     }
-    if let Some(product) = now.product.filter(|_| !assume_stopped) {
+    if let Some(product) = now.product.filter(|_| !args.assume_stopped) {
         refuse_if_open(&path.join(now.path(product, product.snapshot())))?;
     }
-    check(&journal, &record, &directory, path, &now).map_err(refused)?;
-    if !writes {
-        return say(&format!("{label} can be undone; add --yes to do it"), 1);
+    let is_complete = check_copies(&journal, &record, &directory).map_err(refused)?;
+    let undo = Undo { journal: &journal, record: &record, path, now: &now, is_complete };
+    let loss = undo.loss().map_err(refused)?;
+    if let Some(loss) = loss.as_ref().filter(|it| args.give_up_writes.as_ref() != Some(&it.consent))
+    {
+        return offer(args, given, loss);
+    }
+    if !args.yes {
+        let cost = if loss.is_some() { ", which gives up the writes since" } else { "" };
+        return say(args, &format!("{label} can be undone{cost}; add --yes to do it"), false);
     }
 
-    let advice = advice(&journal, &now);
-    journal.undo = Some(Record { is_begun: true, ..record.clone() });
-    directory.write_journal(&journal.to_bytes(&LongLists::default())?)?;
-    let stopped = |file: &Path, error: io::Error| {
-        Failure::at(file, error)
-            .advice("start no agent yet: remove the cause, and run the undo again")
-    };
-    for kept in &record.files {
-        directory.put_back(kept).map_err(|error| stopped(&path.join(&kept.file), error))?;
-    }
-    directory.retire_journal().map_err(|error| stopped(&folder.join(JOURNAL), error))?;
-    say(&format!("Undone: {label}, which now has the replaced files as NAME.undone\n{advice}"), 0)
+    put_back(&undo, &directory)?;
+    let advice = advice(&journal, &now, loss.is_some());
+    let text =
+        format!("Undone: {label}, which now has the replaced files as NAME.undone\n{advice}");
+    say(args, &text, true)
 }
 
-/// Says why the old files of a stopped agent cannot be put back, or must not be.
-fn check(
+/// Returns whether the folder has every old file. Fails if one is missing for good, or must not be put back.
+fn check_copies(
     journal: &Journal,
     record: &Record,
     directory: &DataDirectory,
-    path: &Path,
-    now: &Facts,
-) -> Result<(), Cause> {
+) -> Result<bool, Cause> {
     let mut is_complete = true;
     for kept in &record.files {
         let file = shown(kept.file.as_bytes());
@@ -101,62 +97,36 @@ fn check(
             is_complete = false;
         }
     }
-    if record.keeps_logs && is_complete {
-        return Ok(());
+    Ok(is_complete)
+}
+
+/// Marks the journal, puts the old files back, and retires the journal.
+fn put_back(undo: &Undo<'_>, directory: &DataDirectory) -> Result<(), Failure> {
+    let mut journal = undo.journal.clone();
+    if journal.has_run(undo.now) {
+        journal.before_undo = Some(Progress::of(undo.now));
     }
-    let gone_on = |server: &str| {
-        format!(
-            "{server} has run since, and this recovery has no copy of every server's log; old files do not fit a \
-             cluster that has moved on, so run `serfsnap doctor` on all servers instead"
-        )
+    journal.undo = Some(Record { is_begun: true, ..undo.record.clone() });
+    directory.write_journal(&journal.to_bytes(&LongLists::default())?)?;
+    let stopped = |file: &Path, error: io::Error| {
+        Failure::at(file, error)
+            .advice("start no agent yet: remove the cause, and run the undo again")
     };
-    if has_run(journal, now) {
-        let way_out = if record.is_begun { ", after you have moved this folder away" } else { "" };
-        return Err((gone_on("this server") + way_out).into());
+    for kept in &undo.record.files {
+        directory.put_back(kept).map_err(|error| stopped(&undo.path.join(&kept.file), error))?;
     }
-    // A copy of a directory does not belong to the neighbours of the original, and a begun undo must end.
-    if record.is_begun || record.keeps_logs || Path::new(&journal.before.directory) != path {
-        return Ok(());
-    }
-    for other in record.neighbours.iter().map(Path::new) {
-        let theirs = Journal::newest(other)?;
-        if let Some(theirs) = theirs.filter(|theirs| theirs.plan == journal.plan)
-            && has_run(&theirs, &present_facts(other)?)
-        {
-            return Err(gone_on(&shown_path(other)).into());
-        }
-    }
-    Ok(())
-}
-
-/// Returns whether Raft has run in a directory since its recovery began.
-fn has_run(journal: &Journal, now: &Facts) -> bool {
-    let is_undoing = journal.undo.as_ref().is_some_and(|record| record.is_begun);
-    if let Some(after) = journal.after.as_ref().filter(|_| !is_undoing) {
-        // A server without entries may still have voted. It creates `peers.info` at its first start.
-        return now.raft != after.raft || (now.has_peers_info && !after.has_peers_info);
-    }
-    // Halfway, the log can be missing or lack a part. Only one that has advanced shows a run.
-    let progress = |facts: &Facts| facts.log().map(|log| (log.current_term, log.last));
-    let known = [Some(&journal.before), journal.after.as_ref()];
-    progress(now).is_some() && known.into_iter().flatten().all(|old| progress(old) != progress(now))
-}
-
-fn present_facts(path: &Path) -> Result<Facts, Cause> {
-    match read::directory(path, None) {
-        // An interrupted undo may have moved all files of the agent.
-        Err(DirectoryError::NoAgent) => Ok(Facts::default()),
-        facts => facts.map_err(|error| {
-            let words = shown(error.to_string().as_bytes());
-            Failure::new(error).in_other_words(words).into()
-        }),
-    }
+    directory.retire_journal().map_err(|error| stopped(&journal.folder.join(JOURNAL), error))
 }
 
 /// Says what remains. A server that has joined after the recovery has no journal, and only the log names it.
-fn advice(journal: &Journal, now: &Facts) -> String {
+fn advice(journal: &Journal, now: &Facts, has_consent: bool) -> String {
+    if !has_consent && journal.before_undo.is_none() {
+        return "Undo it on the other servers only if none has started since the recovery\n\
+                Run `serfsnap doctor` on all servers before you start any"
+            .to_owned();
+    }
     let general = "Undo it on all servers, and run `serfsnap doctor` on them before you start any";
-    let servers = now.log().filter(|_| has_run(journal, now)).into_iter().flat_map(Log::servers);
+    let servers = now.log().filter(|_| journal.has_run(now)).into_iter().flat_map(Log::servers);
     let others = servers.filter(|server| now.id.as_ref() != Some(&server.id));
     let others: Vec<_> = others.map(|server| shown(server.address.as_bytes())).collect();
     if others.is_empty() {
@@ -168,7 +138,47 @@ fn advice(journal: &Journal, now: &Facts) -> String {
     )
 }
 
-fn say(text: &str, code: u8) -> Outcome {
+/// Refuses an undo without the consent to this loss, and offers the command that has it.
+fn offer(args: &Args, folder: &Path, loss: &Loss) -> Outcome {
+    let text = format!("Not undone: {}", shown_path(folder));
+    let outdated = if args.give_up_writes.is_some() {
+        "; the given --give-up-writes is for another server, another recovery or an earlier state"
+    } else {
+        ""
+    };
+    let why = format!("{}{outdated}", loss.cause);
+    let command = undo_command(folder).option("give-up-writes", loss.consent.as_bytes());
+    let command = if args.assume_stopped { command.flag("assume-stopped") } else { command };
     let mut out = Out::new();
-    printed(out.say(text).and_then(|()| out.flush()), code)
+    let written = if args.shared.format == Format::Table {
+        let keep = "Undo nothing, and ask `serfsnap doctor` with new facts of all servers";
+        let heading = |title: &str| out.paint(Tone::Heading, title);
+        let page = format!(
+            "{}\n\n{}\n  {why}\n\n{}\n  {keep}\n\n{}",
+            out.paint(Tone::Bad, &text),
+            heading("Why"),
+            heading("To keep the writes"),
+            heading(&loss.condition)
+        );
+        page.lines().try_for_each(|line| out.say(line)).and_then(|()| writeln!(out, "  {command}"))
+    } else {
+        let offer = json!({ "conditions": [loss.condition], "command": command, "refusal": null });
+        let row = json!({ "text": text, "done": false, "refusal": why, "offers": [offer] });
+        json::line(&mut out, &row)
+    };
+    printed(written.and_then(|()| out.flush()), CODE)
+}
+
+/// Prints the result of an undo that is not refused. It exits with 1 unless the old files are in place.
+fn say(args: &Args, text: &str, is_done: bool) -> Outcome {
+    let mut out = Out::new();
+    let written = if args.shared.format == Format::Table {
+        out.say(text)
+    } else {
+        json::line(
+            &mut out,
+            &json!({ "text": text, "done": is_done, "refusal": null, "offers": [] }),
+        )
+    };
+    printed(written.and_then(|()| out.flush()), u8::from(!is_done))
 }

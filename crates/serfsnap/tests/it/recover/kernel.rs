@@ -30,6 +30,12 @@ const OUTAGE: &str = r#"
 const UNDO: &str =
     "for s in s?; do sh $s/serfsnap-recover/*/undo.sh --assume-stopped || exit; done";
 
+/// Undoes the recovery of every server, with the consent that the refusal offers.
+const GIVE_UP: &str = r#"for s in s?; do
+        offer=$(sh $s/serfsnap-recover/*/undo.sh --assume-stopped | grep -e --give-up-writes=) || exit
+        PATH=$PWD:$PWD/..:$PATH sh -c "$offer" || exit
+    done"#;
+
 /// Gives a `peers.json` to every server with a log.
 const MOVED: &str =
     "./serfsnap recover --yes --assume-stopped --map 10.0.1.0/24=10.0.2.0/24 s1 s2 s3";
@@ -224,7 +230,7 @@ fn an_undo_exchanges_the_content_of_a_mount_point() {
         // This one has the device of its folder.
         servers.reset(&mount("--bind s1/disk"));
         let before = servers.files();
-        servers.check(&format!("set -e; {MOVED}; {RUN}; {UNDO}"), 0);
+        servers.check(&format!("set -e; {MOVED}; {RUN}; {GIVE_UP}"), 0);
         assert!(servers.files() == before);
         servers.check("umount s1/server/raft", 0);
         case.proof(&format!("stops={stops}"));
@@ -245,18 +251,22 @@ fn interrupt_undo(servers: &Servers, layout: &str, end: &str) -> usize {
             let before: Vec<_> = own().collect();
             servers.check(&format!("set -e; {MOVED}; {RUN}"), 0);
             let ran: Vec<_> = own().collect();
+            let offer = servers.check(ONE, 2);
+            let agreed = format!("./{}", offer.lines().last().unwrap().trim());
             let fault = if number % 2 == 0 { "signal=KILL" } else { "error=EIO" };
             let inject = format!("-e 'trace={calls}' -e 'inject={calls}:{fault}:when={number}'");
             let is_done =
-                servers.shell(&format!("strace -o trace {inject} {ONE}")).status.success();
+                servers.shell(&format!("strace -o trace {inject} {agreed}")).status.success();
             if !is_done {
                 stops = earlier + number;
                 if !own().eq(ran.iter().cloned()) {
                     let said =
                         servers.check("./serfsnap facts s1 || ./serfsnap doctor s1 s2 s3", 2);
                     assert!(said.contains("an undo was interrupted"), "{said}");
+                    // That message has the command without the consent.
+                    servers.check(ONE, 0);
                 }
-                servers.check(ONE, 0);
+                servers.check(&agreed, 0);
             }
             assert!(own().eq(before.iter().cloned()), "{calls} {number} gives other files");
             let kept = servers.check("find s1/serfsnap-recover -type f -path '*.undone*'", 0);
@@ -291,11 +301,11 @@ fn a_new_history_is_undone_on_every_server_also_in_a_copy() {
             0,
         );
         let ran = servers.files();
-        servers.check(&format!("cd copy; {UNDO}"), 0);
+        servers.check(&format!("cd copy; {GIVE_UP}"), 0);
         assert!(servers.files() == ran, "the undo of a copy has changed the original");
-        servers.check("./serfsnap recover --assume-stopped --undo s1/serfsnap-recover/0*", 1);
-        assert!(servers.files() == ran, "files have changed without --yes");
-        servers.check(&format!("{UNDO}; {UNDO}; for s in s?; do diff -r -x serfsnap-recover $s copy/$s || exit; done"), 0);
+        servers.check("./serfsnap recover --assume-stopped --undo s1/serfsnap-recover/0*", 2);
+        servers.check_refusal(UNDO, "this server has run since");
+        servers.check(&format!("{GIVE_UP}; {UNDO}; for s in s?; do diff -r -x serfsnap-recover $s copy/$s || exit; done"), 0);
         assert!(servers.files() == before);
         assert_eq!(servers.check("./serfsnap doctor s1 s2 s3", 1), facts);
     }

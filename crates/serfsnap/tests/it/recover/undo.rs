@@ -36,7 +36,12 @@ fn check(product: Product) {
     cluster.assert_serves(&["s1", "s3"]);
 
     cluster.stop(&["s1", "s3"]);
-    shell(&cluster, "sh s?/serfsnap-recover/*/undo.sh --assume-stopped", 0);
+    for name in ["s1", "s3"] {
+        let undo = format!("sh {name}/serfsnap-recover/*/undo.sh --assume-stopped");
+        let said = shell(&cluster, &undo, 2);
+        assert!(said.contains("To give up all writes since the recovery: entries "), "{said}");
+        shell(&cluster, said.lines().last().unwrap(), 0);
+    }
     assert!(raft.is_symlink() && !cluster["s3"].raft_dir().exists());
     shell(&cluster, "diff -r -x serfsnap-recover old s1", 0);
 

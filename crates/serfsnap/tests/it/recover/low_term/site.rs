@@ -5,19 +5,19 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use test_support::raft_db::{Entry, RaftDb};
+use test_support::raft_db::{Entry, Extras, RaftDb};
 use test_support::{names_in, paths_in, write_file};
 
 use crate::common::{check_in, copy_directory, corpus, run_in, stdout};
 use crate::recover::outages::remains::{Remains, snapshots};
 
 /// The flag with which the plan needs a `peers.json`.
-pub(super) const MOVE: &str = "--map 10.0.1.0/24=10.0.2.0/24";
+pub(crate) const MOVE: &str = "--map 10.0.1.0/24=10.0.2.0/24";
 const NAMES: [&str; 3] = ["s1", "s2", "s3"];
 
 pub(crate) struct Site {
     root: TempDir,
-    pub(super) servers: usize,
+    pub(crate) servers: usize,
 }
 
 impl Site {
@@ -37,7 +37,7 @@ impl Site {
             snapshots.split_whitespace().for_each(|name| write_snapshot(&raft, name));
             match term.trim() {
                 "missing" => fs::remove_file(raft.join("raft.db")).unwrap(),
-                term => write_log(&raft, entries, term.parse().unwrap()),
+                term => write_log(&raft, entries, term.parse().unwrap(), false),
             }
         }
         site
@@ -47,24 +47,79 @@ impl Site {
         self.root.path()
     }
 
-    pub(super) fn raft(&self, at: usize) -> PathBuf {
+    pub(crate) fn raft(&self, at: usize) -> PathBuf {
         self.root().join(NAMES[at]).join("server/raft")
+    }
+
+    /// Changes a log as a run does, in which the server votes in this term and ends with these entries.
+    pub(crate) fn boot(&self, at: usize, entries: &str, term: u64) {
+        let raft = self.raft(at);
+        write_log(&raft, entries, term, true);
+        write_file(raft.join("peers.info"), "");
+        if raft.join("peers.json").exists() {
+            fs::remove_file(raft.join("peers.json")).unwrap();
+        }
+    }
+
+    /// Does something while only this server's directory can be found, as on its own machine.
+    pub(crate) fn on<T>(&self, at: usize, work: impl FnOnce() -> T) -> T {
+        let others = NAMES[..self.servers].iter().filter(|name| **name != NAMES[at]);
+        let paths =
+            others.map(|name| [name, &*format!("hidden-{name}")].map(|it| self.root().join(it)));
+        let paths: Vec<_> = paths.collect();
+        for [place, hidden] in &paths {
+            fs::rename(place, hidden).unwrap();
+        }
+        let result = work();
+        for [place, hidden] in &paths {
+            fs::rename(hidden, place).unwrap();
+        }
+        result
+    }
+
+    /// Writes the facts of each server as `NAME.json`, and returns these names.
+    pub(crate) fn collect(&self) -> String {
+        let write = |name: &&str| {
+            let file = format!("{name}.json");
+            write_file(
+                self.root().join(&file),
+                check_in(self.root(), &format!("facts {name}"), 0, &[]),
+            );
+            file
+        };
+        NAMES[..self.servers].iter().map(write).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Collects the facts, and runs `recover` with them on each server's own machine.
+    #[track_caller]
+    pub(crate) fn recover_by_facts(&self, flags: &str) {
+        let line = format!("recover --yes --assume-stopped {flags} {}", self.collect());
+        for at in 0..self.servers {
+            self.on(at, || check_in(self.root(), &line, 0, &[]));
+        }
+    }
+
+    /// Returns the arguments that undo the recovery with this number, from 1, on one server.
+    pub(crate) fn undo_line(&self, at: usize, number: usize) -> String {
+        let all = format!("{}/serfsnap-recover", NAMES[at]);
+        let folder = names_in(self.root().join(&all)).remove(number - 1);
+        format!("recover --yes --assume-stopped --undo {all}/{folder}")
     }
 
     /// Runs a command on all servers, and checks it as [`check_in`] does.
     #[track_caller]
-    pub(super) fn run(&self, words: &str, code: i32, pieces: &[&str]) -> String {
+    pub(crate) fn run(&self, words: &str, code: i32, pieces: &[&str]) -> String {
         check_in(self.root(), &self.line(words), code, pieces)
     }
 
-    pub(super) fn doctor(&self, flags: &str) -> Value {
+    pub(crate) fn doctor(&self, flags: &str) -> Value {
         let output = run_in(self.root(), &self.line(&format!("doctor --json {flags}")));
         serde_json::from_str(&stdout(&output)).unwrap_or_else(|_| panic!("{flags}: {output:?}"))
     }
 
     /// Returns the refusal of `doctor`, after checking that `recover` has the same one, and changes nothing.
     #[track_caller]
-    pub(super) fn refusal(&self, flags: &str) -> String {
+    pub(crate) fn refusal(&self, flags: &str) -> String {
         let before = self.files();
         let [doctor, recover] = ["doctor", "recover --yes --assume-stopped"].map(|words| {
             let plan = self.run(&format!("{words} --json {flags}"), 2, &[]);
@@ -77,31 +132,28 @@ impl Site {
 
     /// Runs `recover`, after which `doctor` must have nothing to change.
     #[track_caller]
-    pub(super) fn recover(&self, flags: &str) {
+    pub(crate) fn recover(&self, flags: &str) {
         self.run(&format!("recover --yes --assume-stopped {flags}"), 0, &[]);
         let plan = self.doctor(flags);
         assert!(plan["refusal"].is_null() && plan["steps"] == json!([]), "{flags}: {plan}");
     }
 
     #[track_caller]
-    pub(super) fn undo(&self) {
-        for name in &NAMES[..self.servers] {
-            let folder = names_in(self.root().join(name).join("serfsnap-recover")).remove(0);
-            let undo =
-                format!("recover --yes --assume-stopped --undo {name}/serfsnap-recover/{folder}");
-            check_in(self.root(), &undo, 0, &["Undone"]);
+    pub(crate) fn undo(&self) {
+        for at in 0..self.servers {
+            check_in(self.root(), &self.undo_line(at, 1), 0, &["Undone"]);
         }
     }
 
     /// Returns the files that the agents read.
-    pub(super) fn agent_files(&self) -> Vec<(PathBuf, Vec<u8>)> {
+    pub(crate) fn agent_files(&self) -> Vec<(PathBuf, Vec<u8>)> {
         let mut files = self.files();
         files.retain(|(path, _)| !path.to_str().unwrap().contains("serfsnap-recover"));
         files
     }
 
     /// Lists the snapshots and the last entry of each server.
-    pub(super) fn summary(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         let of_server = |at| {
             let Some((term, index)) = Remains::read(&self.raft(at)).end else {
                 return "none".to_owned();
@@ -114,13 +166,13 @@ impl Site {
     }
 
     /// Returns the term, the index and the time of each snapshot, the one that Raft takes for its newest last.
-    pub(super) fn snapshots(&self, at: usize) -> Vec<[u64; 3]> {
+    pub(crate) fn snapshots(&self, at: usize) -> Vec<[u64; 3]> {
         let parse = |folder: PathBuf| numbers_in(folder.file_name().unwrap().to_str().unwrap());
         snapshots(&self.raft(at)).into_iter().map(|it| parse(it).try_into().unwrap()).collect()
     }
 
     /// Returns all files with their contents.
-    pub(super) fn files(&self) -> Vec<(PathBuf, Vec<u8>)> {
+    pub(crate) fn files(&self) -> Vec<(PathBuf, Vec<u8>)> {
         fn below(path: PathBuf) -> Vec<(PathBuf, Vec<u8>)> {
             if path.is_dir() {
                 return paths_in(&path).into_iter().flat_map(below).collect();
@@ -154,7 +206,7 @@ fn write_snapshot(raft: &Path, name: &str) {
     write_file(raft.join(format!("snapshots/{name}/state.bin")), "123456789");
 }
 
-fn write_log(raft: &Path, entries: &str, term: u64) {
+fn write_log(raft: &Path, entries: &str, term: u64, has_vote: bool) {
     let voters = voters();
     let voters = voters.each_ref().map(|(id, address)| (id.as_str(), address.as_str()));
     let entries = entries.split_whitespace().flat_map(|range| {
@@ -164,7 +216,8 @@ fn write_log(raft: &Path, entries: &str, term: u64) {
             _ => Entry { index, term, kind: 0, data: index.to_string().into() },
         })
     });
-    let file = RaftDb { page_bytes: 4096, is_shuffled: false, term }.file(entries);
+    let extras = Extras { has_vote, ..Extras::default() };
+    let file = RaftDb { page_bytes: 4096, is_shuffled: false, term }.file_with(entries, &extras);
     write_file(raft.join("raft.db"), file);
 }
 
