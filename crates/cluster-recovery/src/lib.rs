@@ -5,13 +5,17 @@
 //!
 //! The sentences of a plan are written for the operator of `serfsnap`, and name its flags: `--lost` is
 //! [`Circumstances::lost`], `--map` is [`Circumstances::moved`], `--back-to` is [`Plan::back_to`], and `--config` is the
-//! second argument of [`read::directory`]. Another program can make its own sentences from the other fields of [`Plan`].
+//! second argument of [`read::directory`]. Another program can make its own sentences from the [`Question`] of a refusal.
+//!
+//! `serfsnap` refuses more than [`Plan::new`] does, and its plan can differ. Before the plan, it corrects the name and
+//! the address of each server by comparing all gossip snapshots. After it, it checks the addresses of the machines, and
+//! the journals of earlier recoveries. So "will serve" rests here on the facts alone, as the caller has given them.
 //!
 //! | to | use |
 //! |---|---|
 //! | gather the [`Facts`] of a directory | [`read::directory`] |
 //! | read only Raft's data, or a configuration | [`read::raft`], [`read::Settings`] |
-//! | judge a cluster | [`Plan::new`], a pure function of the facts, which gives the plan of `serfsnap` |
+//! | judge a cluster | [`Plan::new`], a pure function of the facts |
 //! | go back to a snapshot if no log is intact | [`Plan::back_to`] |
 //! | pass further [`Choices`], such as `--any-order` or `--give-up-snapshot` | [`Plan::with_empty_logs`] |
 //!
@@ -54,5 +58,6 @@ pub use crate::facts::{
 pub use crate::log::{Block, Configuration, Log, Position, Server, Store};
 pub use crate::plan::{
     Action, Cause, Choices, Circumstances, Contacts, Fallback, GiveUp, Kind, Member, Missing,
-    MoveAnswer, Outside, Plan, Reach, Restored, Role, Side, Source, Step, Turn, Verdict,
+    MoveAnswer, Outside, Plan, Question, Reach, Refusal, Restored, Role, Side, Source, Step, Turn,
+    Verdict,
 };

@@ -16,6 +16,7 @@
 
 mod addresses;
 mod any_order;
+mod copies;
 mod draft;
 mod election;
 mod emptying;
@@ -37,6 +38,7 @@ mod order;
 mod outcome;
 mod outside;
 mod planner;
+mod refusal;
 mod restart;
 mod restored;
 mod salvage;
@@ -51,26 +53,22 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 pub use self::outside::{Outside, Source};
+pub use self::refusal::{Fallback, GiveUp, MoveAnswer, Question, Refusal, Side};
 pub(crate) use self::startup::loaded_paths;
 use crate::details::Emptied;
 use crate::facts::{Node, Product};
-use crate::log::{Position, Server, Store};
+use crate::log::Server;
 
 /// What is wrong with a cluster, and how to bring it back. Agents are numbered in the order of the given facts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-#[expect(clippy::struct_excessive_bools, reason = "each answers another question of the caller")]
 pub struct Plan {
     /// A hash of the facts and the steps, which is equal on all machines that have the same plan.
     pub id: String,
     /// The product, unless the facts show none or both.
     pub product: Option<Product>,
     /// Why there is no safe plan, and what to do about it. There are no steps then.
-    pub refusal: Option<String>,
-    /// The words for [`Circumstances::lost`] that would end the refusal, if the operator knows them to be true.
-    pub unconfirmed_losses: Vec<String>,
-    /// The old and new hosts that would end the refusal, if the operator knows that the servers have moved.
-    pub unconfirmed_moves: Vec<(String, String)>,
+    pub refusal: Option<Refusal>,
     /// The faults that were found.
     pub causes: Vec<Cause>,
     /// The steps, in the order in which they must be done. Joins follow the start of the agents.
@@ -86,43 +84,18 @@ pub struct Plan {
     pub not_checked: Vec<String>,
     /// Whether servers that were not given, and new ones at their addresses, may start only after the election.
     pub missing_start_later: bool,
-    /// The two histories between which the operator can choose, if the logs may have forked.
-    pub sides: Vec<Side>,
-    /// The newest snapshot, if no intact log reaches as far, or builds on it; or the newest log, if a damaged header has
-    /// shortened it.
-    pub fallback: Option<Fallback>,
-    /// The choice against that snapshot, if the servers have taken other writes since their terms began again.
-    pub give_up: Option<GiveUp>,
+    /// The snapshot that stands in for damaged logs, because no intact log reaches as far.
+    pub salvaged: Option<Fallback>,
     /// Whether the steps change which snapshots Raft loads, so that an undo needs a copy of each `raft`.
     pub changes_snapshots: bool,
     /// Whether only servers with the newest log can stand for election after the steps.
     pub is_any_order: bool,
     /// Whether a server has lost data, if that decides how to start.
     pub restored: Option<Restored>,
-    /// The numbers of the agents whose recovery must be undone, because it has kept logs that are now the newest.
-    pub kept_logs: Vec<usize>,
     /// The other addresses that the agents can dial after the steps. A copy of a running cluster must not reach them.
     pub outside: Vec<Outside>,
     /// What later facts need as [`GossipDetails::server_names`](crate::GossipDetails::server_names).
     pub server_names: BTreeMap<String, String>,
-    /// Whether the refusal may end with the opposite value of [`Choices::any_order`].
-    pub needs_other_start: bool,
-    /// The answers to the question where the agents will start. The first has the `unconfirmed_moves`.
-    pub move_answers: Vec<MoveAnswer>,
-    /// If only the operator knows where the servers will start: the number of each, and the old host for its move.
-    ///
-    /// That is its host in Raft, or its node id if that host would be ambiguous.
-    pub open_moves: Vec<(usize, String)>,
-}
-
-/// Moves that would end a refusal, and the case in which they are right.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct MoveAnswer {
-    /// A sentence for people, which names the addresses. It quotes names from files, so escape it for a terminal.
-    pub condition: String,
-    /// The old and new hosts. An old one may be a node id; see [`Circumstances::moved`].
-    pub moves: Vec<(String, String)>,
 }
 
 /// What the operator has decided. The default is the smallest fix, which gives up nothing.
@@ -133,18 +106,8 @@ pub struct Choices {
     pub any_order: bool,
     /// The entry after which all writes are given up; see [`Plan::back_to`].
     pub back_to: Option<u64>,
-    /// The last entry of the snapshot whose writes are given up; see [`Plan::give_up`].
+    /// The last entry of the snapshot whose writes are given up; see [`Question::BackTo`].
     pub give_up_snapshot: Option<u64>,
-}
-
-/// Snapshots whose writes the operator can give up, to keep those since the terms began again.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct GiveUp {
-    /// A sentence for people, which names the writes. It quotes names from files, so escape it for a terminal.
-    pub condition: String,
-    /// The value for [`Choices::give_up_snapshot`].
-    pub index: u64,
 }
 
 /// Whether a server was restored, copied, rolled back, wiped or damaged. Without that, Raft is safe in any order.
@@ -156,34 +119,6 @@ pub enum Restored {
     Ask,
     /// The files show it.
     Shown,
-}
-
-/// One of two histories, and the arguments that choose it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Side {
-    /// The numbers of the agents whose data stays.
-    pub keep: Vec<usize>,
-    /// The words to add to [`Circumstances::lost`].
-    pub lost: Vec<String>,
-    /// The index for [`Plan::back_to`], if one is needed.
-    pub back_to: Option<u64>,
-}
-
-/// A snapshot of Raft to which a cluster can go back.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Fallback {
-    /// The number of an agent that has it.
-    pub agent: usize,
-    /// Its folder; see [`Facts::path`](crate::Facts::path).
-    pub folder: String,
-    /// Its last entry, whose index [`Plan::back_to`] takes.
-    pub at: Position,
-    /// The Unix time, in seconds, at which it was made.
-    pub time: Option<u64>,
-    /// The format of the damaged log. Nomad's `raft/wal` cannot be replaced.
-    pub store: Store,
 }
 
 /// What the operator knows besides the facts.
@@ -389,14 +324,16 @@ impl Plan {
         agents
     }
 
-    /// Refuses the plan for this reason, and withdraws its steps and the choices that it has offered.
-    pub fn withdraw(&mut self, why: String) {
-        self.refuse(why);
-        (self.fallback, self.give_up, self.needs_other_start) = (None, None, false);
-        self.sides.clear();
-        self.kept_logs.clear();
-        self.unconfirmed_losses.clear();
-        self.withdraw_moves();
+    /// Withdraws the steps. The refusal takes the place of any other, and of its question.
+    pub fn withdraw(&mut self, refusal: Refusal) {
+        self.refuse(refusal);
+        self.salvaged = None;
+    }
+
+    /// Returns the question of the refusal.
+    #[must_use]
+    pub fn question(&self) -> Option<&Question> {
+        self.refusal.as_ref()?.question.as_ref()
     }
 
     /// Returns the short answer.
@@ -414,15 +351,8 @@ impl Plan {
         }
     }
 
-    fn withdraw_moves(&mut self) {
-        self.unconfirmed_moves.clear();
-        self.move_answers.clear();
-        self.open_moves.clear();
-    }
-
-    /// Refuses the plan for this reason, but keeps the choices that would end the refusal.
-    fn refuse(&mut self, why: String) {
-        (self.refusal, self.restored) = (Some(why), None);
+    fn refuse(&mut self, refusal: Refusal) {
+        (self.refusal, self.restored) = (Some(refusal), None);
         self.steps.clear();
         self.outside.clear();
     }

@@ -15,19 +15,17 @@ use self::moves::Moves;
 pub(super) use self::questions::{require_confirmed, warn_of_return};
 use self::traces::{Place, Traces, planned};
 use super::draft::{Agent, Draft};
-use super::{Action, Kind};
+use super::{Action, Kind, Refusal};
 use crate::facts::{at_host_of, host_of};
 
 /// Gives each agent its name and its addresses.
-pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn locate(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let Err(refusal) = place_all(draft) else { return Ok(()) };
-    let Some(cause) = shared_owner(draft) else { return Err(refusal) };
-    // A map would move both servers.
-    draft.plan.withdraw_moves();
-    Err(cause)
+    // This refusal has no question, because a map would move both servers.
+    Err(shared_owner(draft).map_or(refusal, Refusal::new))
 }
 
-fn place_all(draft: &mut Draft<'_>) -> Result<(), String> {
+fn place_all(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let all = (0..draft.agents.len()).map(|at| Traces::of(draft, at));
     let all = all.collect::<Result<Vec<_>, _>>()?;
     let (moves, mut contradicted) = (Moves::new(draft, &all), Vec::new());
@@ -76,7 +74,7 @@ fn compare_with_map(
     configured: &Place,
     recorded: &Place,
     mapped: &Place,
-) -> Result<(), String> {
+) -> Result<(), Refusal> {
     let Some((own, new)) = configured.differences(mapped).next() else { return Ok(()) };
     let title = draft.title(at);
     let old_hosts = [recorded.host(), draft.in_raft(at).map(host_of)];
@@ -91,31 +89,31 @@ fn compare_with_map(
         let text = format!("Let its configuration bind and advertise {}", host_of(new));
         draft.step(at, Action::Configure, text);
     } else {
-        return Err(format!(
+        return Err(Refusal::new(format!(
             "{title} is at {own} by its configuration, but at {new} by --map; correct one of them"
-        ));
+        )));
     }
     Ok(())
 }
 
 /// Refuses a server whose snapshot shows neither its owner nor any node at the address that Raft has.
 fn require_trace(
-    draft: &mut Draft<'_>,
+    draft: &Draft<'_>,
     at: usize,
     old: Option<&str>,
     recorded: &Place,
-) -> Result<(), String> {
+) -> Result<(), Refusal> {
     let agent = &draft.agents[at];
     let nodes = &agent.facts.gossip.alive;
     // The edit of a recovery has no line for a server without a name.
     let old = old.filter(|_| agent.facts.details.gossip.applied_map.is_none());
     match old.filter(|_| agent.log.is_some() && recorded.gossip.is_none() && !nodes.is_empty()) {
         Some(old) if nodes.iter().all(|node| host_of(&node.address) != host_of(old)) => {
-            questions::for_whole_map(draft);
-            Err(format!(
+            let text = format!(
                 "Raft has {} at {old}, but its snapshot has no node there; if it has moved, add --map",
                 draft.title(at)
-            ))
+            );
+            Err(questions::for_whole_map(draft, text))
         }
         _ => Ok(()),
     }
@@ -144,7 +142,7 @@ fn shared_owner(draft: &Draft<'_>) -> Option<String> {
     })
 }
 
-fn require_distinct(draft: &mut Draft<'_>) -> Result<(), String> {
+fn require_distinct(draft: &Draft<'_>) -> Result<(), Refusal> {
     let is_configured =
         |agent: &Agent<'_>| agent.config().is_some_and(|it| it.rpc_address == agent.rpc);
     let is_recorded = |agent: &Agent<'_>| {
@@ -166,11 +164,11 @@ fn require_distinct(draft: &mut Draft<'_>) -> Result<(), String> {
     for (count, agent) in servers.iter().enumerate() {
         let Some(address) = &agent.rpc else { continue };
         if agent.rpc == agent.gossip {
-            return Err(format!(
+            return Err(Refusal::new(format!(
                 "{} would serve both Raft and gossip at {address}; correct --map; a wrong port in Raft needs no \
                  --map",
                 agent.title()
-            ));
+            )));
         }
         let Some(other) = servers[..count].iter().find(|other| other.is_at(address)) else {
             continue;
@@ -191,16 +189,18 @@ fn require_distinct(draft: &mut Draft<'_>) -> Result<(), String> {
             "correct --map, or the addresses that they advertise; if the servers have already run at their new \
              addresses, leave out --map"
         };
-        let refusal = format!(
+        let text = format!(
             "{} and {} would both be at {address}; {advice}{}",
             other.title(),
             agent.title(),
             questions::addresses_in_raft(draft)
         );
-        if is_reused || has_moved {
-            questions::for_whole_map(draft);
-        }
-        return Err(refusal);
+        let is_open = is_reused || has_moved;
+        return Err(if is_open {
+            questions::for_whole_map(draft, text)
+        } else {
+            Refusal::new(text)
+        });
     }
     Ok(())
 }

@@ -11,7 +11,7 @@
 
 use super::draft::{Agent, Draft, listed};
 use super::lost::{self, Lost};
-use super::{Action, Kind, Plan, election};
+use super::{Action, Kind, Plan, Refusal, election};
 use crate::log::{Configuration, Log, Server};
 
 /// Sets every stale log aside, and returns the servers for a `peers.json` if the newest logs need one.
@@ -19,7 +19,7 @@ pub(super) fn decide(
     draft: &mut Draft<'_>,
     lost: &Lost,
     newest: &Log,
-) -> Result<Option<Vec<Server>>, String> {
+) -> Result<Option<Vec<Server>>, Refusal> {
     let absent = lost::require_every_server(draft, lost)?;
     let lacks_majority = !has_seen_majority(draft, newest);
     if lacks_majority {

@@ -16,7 +16,7 @@
 use std::collections::BTreeSet;
 
 use super::kept::Lowering;
-use super::{Action, Cause, Choices, Circumstances, Kind, Plan, Restored, Step, Turn};
+use super::{Action, Cause, Choices, Circumstances, Kind, Plan, Refusal, Restored, Step, Turn};
 use crate::details::Emptied;
 use crate::facts::{Config, Facts, Gossip, Node, Product, Raft, host_of};
 use crate::log::{Log, Server};
@@ -99,12 +99,15 @@ impl<'a> Draft<'a> {
         stand_ins: &'a [Option<Log>],
         circumstances: Circumstances<'a>,
         choices: Choices,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, Refusal> {
         let mut products = given.iter().filter_map(|(_, facts)| facts.product);
-        let product =
-            products.next().ok_or("no directory has files of an agent; check the paths")?;
+        let product = products
+            .next()
+            .ok_or_else(|| Refusal::new("no directory has files of an agent; check the paths"))?;
         if products.any(|other| other != product) {
-            return Err("these are directories of Consul and of Nomad; judge each alone".into());
+            return Err(Refusal::new(
+                "these are directories of Consul and of Nomad; judge each alone",
+            ));
         }
         let mut agents: Vec<_> = given.iter().enumerate().map(Agent::new).collect();
         for (agent, log) in agents.iter_mut().zip(stand_ins) {
@@ -125,12 +128,6 @@ impl<'a> Draft<'a> {
             lowered: None,
             plan,
         })
-    }
-
-    /// Notes that a refusal may end with or without `--any-order`, whichever this plan lacks, and returns the refusal.
-    pub(super) fn with_other_start(&mut self, refusal: String) -> String {
-        self.plan.needs_other_start = true;
-        refusal
     }
 
     pub(super) fn cause(&mut self, kind: Kind, text: String) {
@@ -165,6 +162,15 @@ impl<'a> Draft<'a> {
     pub(super) fn discard_log(&mut self, at: usize) {
         (self.agents[at].log, self.agents[at].is_discarded) = (None, true);
         self.move_away(at, "raft");
+    }
+
+    /// Plans that an agent gets a new id at its next start.
+    pub(super) fn renew_id(&mut self, at: usize) {
+        if self.agents[at].config().is_some_and(|config| config.id.is_some()) {
+            self.step(at, Action::Configure, "Give it a new node_id in its configuration".into());
+        } else {
+            self.move_away(at, "node-id");
+        }
     }
 
     pub(super) fn path(&self, at: usize, file: &str) -> String {
@@ -398,6 +404,15 @@ impl<'a> Agent<'a> {
         let ballot = self.facts.details.raft.ballot.as_ref();
         let stays = self.facts.raft == Raft::Empty && !self.is_discarded;
         ballot.filter(|_| stays).map_or(0, |ballot| ballot.term)
+    }
+
+    /// Says how its address can show its id.
+    pub(super) fn advice_on_address(&self) -> &'static str {
+        if self.config().is_some_and(|config| config.rpc_address.is_some()) {
+            "name its move with --map OLD=NEW if its data was written at another address"
+        } else {
+            "give its address with --config, and with --map OLD=NEW if that address is new"
+        }
     }
 
     pub(super) fn turn(&self) -> Turn {

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use super::draft::{Agent, Draft, Group, listed};
 use super::lost::{self, Lost};
 use super::order::{self, Order};
-use super::{Kind, addresses, files, lists, restored};
+use super::{Kind, Question, Refusal, addresses, files, lists, restored};
 use crate::facts::{PeersFile, Product};
 use crate::log::{Log, Position, Server};
 
@@ -28,7 +28,7 @@ pub(super) fn decide(
     draft: &mut Draft<'_>,
     lost: &Lost,
     newest: &Log,
-) -> Result<Option<Vec<Server>>, String> {
+) -> Result<Option<Vec<Server>>, Refusal> {
     // The leader would never correct such a list, because it is in no entry.
     for at in draft.stale() {
         if lists::wrong_id(&draft.agents[at]).is_some() {
@@ -37,8 +37,7 @@ pub(super) fn decide(
     }
     let (obstacle, fresh) = (obstacle(draft, newest), draft.fresh());
     let has_leader = |first: &Group| fresh.iter().any(|at| can_lead(draft, *at, first));
-    let order = if obstacle.is_none() { order::find(draft, has_leader) } else { Ok(None) };
-    let order = order.map_err(|why| draft.with_other_start(why))?;
+    let order = if obstacle.is_none() { order::find(draft, has_leader)? } else { None };
     let old_address = order.as_ref().and_then(|_| old_address(draft, newest));
     if let Some(order) = order.filter(|_| old_address.is_none()) {
         let winner = order::stale_winner(draft);
@@ -56,7 +55,7 @@ pub(super) fn decide(
     let reasons = reason.map_or_else(|| lacking_votes(draft, newest), |reason| vec![reason]);
     let peers = peers_file(draft, reasons)?;
     lost::warn_of_losses(draft, newest);
-    let order = order::after_peers_file(draft).map_err(|why| draft.with_other_start(why))?;
+    let order = order::after_peers_file(draft)?;
     follow(draft, &order);
     for at in draft.stale() {
         let text =
@@ -299,7 +298,7 @@ pub(super) fn set_aside(draft: &mut Draft<'_>, at: usize, reason: &str) {
 pub(super) fn peers_file(
     draft: &mut Draft<'_>,
     reasons: Vec<(Kind, String)>,
-) -> Result<Vec<Server>, String> {
+) -> Result<Vec<Server>, Refusal> {
     // The file fixes the addresses, so they may not be a guess.
     addresses::require_confirmed(draft)?;
     let peers = peers(draft)?;
@@ -314,23 +313,25 @@ pub(super) fn peers_file(
         let why = format!(
             "--any-order needs a peers.json, but {fault}; these servers need a start order"
         );
-        return Err(draft.with_other_start(why));
+        return Err(Refusal::new(why).asking(Question::OtherStart));
     }
-    Err(format!(
+    Err(Refusal::new(format!(
         "a leader needs a peers.json, but {fault}; give the servers their old addresses, and start an empty server with \
          the node id and the address of each lost voter, without bootstrap_expect, beside only the servers with the \
          newest log; copy their raft folders first, because the empty servers can erase them if the leader stops before \
          they have caught up"
-    ))
+    )))
 }
 
 /// Returns the content of the `peers.json`: only the newest logs, because two stale ones would outvote a good one.
-fn peers(draft: &Draft<'_>) -> Result<Vec<Server>, String> {
+fn peers(draft: &Draft<'_>) -> Result<Vec<Server>, Refusal> {
     let mut peers = Vec::new();
     for agent in draft.fresh_agents() {
         let (Some(id), Some(address)) = (agent.id.clone(), agent.rpc.clone()) else {
             let title = agent.title();
-            return Err(format!("no file shows the RPC address of {title}; add --config"));
+            return Err(Refusal::new(format!(
+                "no file shows the RPC address of {title}; add --config"
+            )));
         };
         peers.push(Server { id, address, is_voter: true });
     }

@@ -7,7 +7,7 @@
 //! second leader, whose log `doctor` might not tell from that of the first.
 
 use super::draft::{Agent, Draft, listed};
-use super::{Kind, lists};
+use super::{Kind, Question, Refusal, lists};
 use crate::details::Emptied;
 use crate::facts::{Facts, Product};
 use crate::log::{Position, Store};
@@ -21,7 +21,7 @@ pub(super) fn is_for_any_order(facts: &Facts) -> bool {
 ///
 /// This comes before every other way out, because a snapshot or a new cluster would give up what these logs have.
 /// If the kept logs are no newer than those that are left, an undo would bring nothing back, so this only warns.
-pub(super) fn require_newest(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn require_newest(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let best = draft.agents.iter().filter_map(|agent| agent.stored).map(|log| log.last).max();
     let is_needed = |emptied: &Emptied| emptied.kept > best && Some(emptied.newest) > best;
     let keepers = draft.agents.iter().filter(|agent| kept(agent).is_some());
@@ -31,11 +31,11 @@ pub(super) fn require_newest(draft: &mut Draft<'_>) -> Result<(), String> {
         .filter_map(|agent| Some(format!("{} up to entry {}", agent.title(), kept(agent)?.index)));
     let ends = listed(ends);
     if keepers.iter().filter_map(|agent| agent.emptied.as_ref()).any(is_needed) {
-        draft.plan.kept_logs = keepers.iter().map(|agent| agent.number).collect();
-        return Err(format!(
+        let numbers = keepers.iter().map(|agent| agent.number).collect();
+        return Err(Refusal::new(format!(
             "the newest log is not here or is damaged, but a recovery has kept the old log of {ends}; add the server \
              with the newest log, or else undo that recovery on every server, and ask again"
-        ));
+        )).asking(Question::KeptLogs(numbers)));
     }
     let relied_on = draft.agents.iter().filter_map(|agent| Some(agent.emptied.as_ref()?.newest));
     if let Some((wanted, best)) = relied_on.max().zip(best).filter(|(wanted, best)| wanted > best) {
@@ -53,7 +53,7 @@ pub(super) fn require_newest(draft: &mut Draft<'_>) -> Result<(), String> {
 }
 
 /// Plans an empty log for each server whose `raft` moves away, and for any order also for each that has none.
-pub(super) fn give_empty_logs(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn give_empty_logs(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let Some(newest) = draft.newest() else { return Ok(()) };
     let term = highest_term(draft.agents.iter()).saturating_add(1);
     let is_any_order = draft.choices.any_order;
@@ -67,10 +67,10 @@ pub(super) fn give_empty_logs(draft: &mut Draft<'_>) -> Result<(), String> {
         }
         if !is_possible(draft, at) {
             if is_any_order {
-                return Err(draft.with_other_start(format!(
+                return Err(Refusal::new(format!(
                     "{title} needs an empty log, but Nomad with raft/wal does not use the one that `recover` can \
                      write; these servers need a start order"
-                )));
+                )).asking(Question::OtherStart));
             }
             continue;
         }

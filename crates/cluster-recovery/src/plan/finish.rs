@@ -3,15 +3,15 @@
 use std::collections::HashSet;
 
 use super::draft::{Agent, Draft};
-use super::{Action, Member, Plan, Role, any_order, startup};
+use super::{Action, Member, Plan, Refusal, Role, any_order, startup};
 use crate::facts::short_hash;
 use crate::log::Log;
 
 impl Draft<'_> {
     /// Returns the plan, which has no steps if it is refused.
-    pub(super) fn finish(mut self, refusal: Option<String>) -> Plan {
-        if let Some(why) = refusal {
-            self.plan.refuse(why);
+    pub(super) fn finish(mut self, refusal: Option<Refusal>) -> Plan {
+        if let Some(refusal) = refusal {
+            self.plan.refuse(refusal);
         }
         self.refuse_if_running();
         self.note_limits();
@@ -27,9 +27,9 @@ impl Draft<'_> {
         Plan { id: self.id(), agents, ..self.plan }
     }
 
-    /// Replaces any other refusal if an agent runs, and withdraws the choices that it has offered.
+    /// Replaces any other refusal if an agent runs, and so withdraws its question.
     ///
-    /// They rest on files that may have changed since. For example, a log that is being written can look damaged, and
+    /// The answers rest on files that may have changed since. For example, a log that is being written can look damaged, and
     /// the operator must not be asked to give it up.
     fn refuse_if_running(&mut self) {
         let running = self.titles(|agent| agent.facts.is_running);
@@ -38,10 +38,10 @@ impl Draft<'_> {
         }
         let has_client = self.agents.iter().any(|it| !it.facts.is_server && !it.facts.is_running);
         let or_else = if has_client { "; to repair a client, give only its directory" } else { "" };
-        self.plan.withdraw(format!(
+        self.plan.withdraw(Refusal::new(format!(
             "an agent still runs on {running}, so its files can change; if the cluster has no leader, stop all \
              servers without a leave, and try again{or_else}"
-        ));
+        )));
     }
 
     /// Returns a hash of each agent's facts and actions. Labels and sentences are no part of it.

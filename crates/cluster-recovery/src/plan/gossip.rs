@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::draft::{Agent, Draft, listed};
 use super::lost::Lost;
 use super::lost_nodes::LostNodes;
-use super::{Action, Contacts, Kind, Turn, restored};
+use super::{Action, Contacts, Kind, Refusal, Turn, restored};
 use crate::facts::{Gossip, Node, Product, at_host_of, host_of, without_suffix};
 
 /// What one agent needs to find the others.
@@ -55,7 +55,7 @@ enum Fault {
 }
 
 /// Lets each server of the first turn know all others of that turn, and each other agent at least one of them.
-pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
+pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), Refusal> {
     let mut agents = draft.agents.clone();
     // The operator may ignore the order if nothing was restored.
     if restored::may_be_asked(draft) {
@@ -275,7 +275,7 @@ fn is_only_renamed(draft: &Draft<'_>, configured: &[Need]) -> bool {
 }
 
 /// Plans a join for each agent that would contact itself if its configured name counts. That is right for either name.
-fn join_renamed(draft: &mut Draft<'_>) -> Result<(), String> {
+fn join_renamed(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     for at in 0..draft.agents.len() {
         let agent = &draft.agents[at];
         let Some(recorded) = other_name(agent) else { continue };
@@ -296,7 +296,7 @@ fn join_renamed(draft: &mut Draft<'_>) -> Result<(), String> {
 ///
 /// If s1 now starts as task1 at a new address, its peers do not know it, and it stays alone if it starts first.
 /// If task1 is another node, the join does no harm, but an edit for the wrong owner would.
-fn join_doubtful(draft: &mut Draft<'_>) -> Result<(), String> {
+fn join_doubtful(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     for at in 0..draft.agents.len() {
         let facts = draft.agents[at].facts;
         let Some(name) = &facts.details.gossip.doubtful_name else { continue };
@@ -441,23 +441,23 @@ fn step(draft: &mut Draft<'_>, at: usize, file: &str, owner: Option<Node>, need:
 }
 
 /// Leaves it to the operator to name a server for a client. That is a step if the plan repairs files, and else a refusal.
-fn ask_for_server(draft: &mut Draft<'_>, at: usize, is_changed: bool) -> Result<(), String> {
+fn ask_for_server(draft: &mut Draft<'_>, at: usize, is_changed: bool) -> Result<(), Refusal> {
     let how = "a server of its cluster into its retry_join, or run `consul join SERVER` there once it runs";
     if !is_changed && draft.first.is_none() {
-        return Err(format!(
+        return Err(Refusal::new(format!(
             "{} knows no other node; put {how}; if the servers are stopped, add their directories or facts",
             draft.title(at)
-        ));
+        )));
     }
     draft.step(at, Action::Configure, format!("Put {how}"));
     Ok(())
 }
 
 /// Plans a join by hand.
-fn join(draft: &mut Draft<'_>, at: usize, other: usize) -> Result<(), String> {
+fn join(draft: &mut Draft<'_>, at: usize, other: usize) -> Result<(), Refusal> {
     let title = draft.title(other);
     let unknown = || format!("no file shows the gossip address of {title}; add --config");
-    let address = draft.agents[other].gossip.clone().ok_or_else(unknown)?;
+    let address = draft.agents[other].gossip.clone().ok_or_else(|| Refusal::new(unknown()))?;
     draft.step(at, Action::Join { address }, format!("Join it to {title}"));
     Ok(())
 }

@@ -4,12 +4,12 @@
 //! message, so the server starts without its last write, although it may have confirmed that write.
 
 use super::draft::{Agent, Draft};
-use super::{Fallback, Kind, lost};
+use super::{Fallback, Kind, Question, Refusal, lost};
 use crate::details::LostHeader;
 use crate::log::{Log, Store};
 
 /// Refuses to go on from the newest log without the hidden writes, unless the operator has given them up.
-pub(super) fn require_consent(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn require_consent(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let Some(newest) = draft.newest() else { return Ok(()) };
     let hides_write = |agent: &Agent<'_>| {
         let is_given_up = agent.is_discarded && lost::is_named(draft, agent);
@@ -21,7 +21,7 @@ pub(super) fn require_consent(draft: &mut Draft<'_>) -> Result<(), String> {
     let (titles, index) = (draft.titles(hides_write), newest.last.index);
     let Some(hit) = draft.agents.iter().find(|agent| hides_write(agent)) else { return Ok(()) };
     if draft.choices.back_to == Some(index) {
-        if draft.plan.fallback.is_none() {
+        if draft.plan.salvaged.is_none() {
             draft.plan.warnings.push(format!("all writes after entry {index} are lost"));
         }
         return Ok(());
@@ -31,12 +31,12 @@ pub(super) fn require_consent(draft: &mut Draft<'_>) -> Result<(), String> {
     let time = draft.fresh_agents().find_map(|agent| agent.facts.details.raft.last_time);
     // The damaged file is one of BoltDB with either store, and needs no steps by hand.
     let (agent, folder, store) = (hit.number, file.to_owned(), Store::Bolt);
-    draft.plan.fallback = Some(Fallback { agent, folder, at: newest.last, time, store });
+    let fallback = Fallback { agent, folder, at: newest.last, time, store };
     draft.cause(Kind::RaftData, format!("a header of {file} is damaged on {titles}"));
-    Err(format!(
+    Err(Refusal::new(format!(
         "a start can silently drop the last write of {titles}, and nothing shows that another log has it; add any \
          other server; or else, to lose all writes after entry {index}, use --back-to {index}"
-    ))
+    )).asking(Question::BackTo { fallback, give_up: None }))
 }
 
 /// Returns whether the logs with intact headers have every confirmed write: they include the newest log, and a server

@@ -5,7 +5,7 @@
 //! function below looks for one trace of that.
 
 use super::draft::{Agent, Draft};
-use super::{Kind, Side, election, lost, twins};
+use super::{Kind, Question, Refusal, Side, copies, election, lost};
 use crate::details::{RaftDetails, TermHead};
 use crate::log::{Log, Position, Server};
 
@@ -17,7 +17,7 @@ struct History<'a> {
 }
 
 /// Refuses logs that may have forked, unless the operator has given up one side. `named` are the lost agents.
-pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), String> {
+pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), Refusal> {
     // An intact log is given up only to choose a side. A server whose terms have begun again is a side of its own.
     let is_forked = is_forked(draft);
     for &at in named {
@@ -28,21 +28,21 @@ pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), Strin
             draft.cause(Kind::RaftData, text);
             draft.discard_log(at);
         } else if !draft.agents[at].is_salvaged() {
-            return Err(format!(
+            return Err(Refusal::new(format!(
                 "{title} is named by --lost, but its log is intact and may have writes that no other has; leave out \
                  --lost, or, if its facts are outdated, leave out their file"
-            ));
+            )));
         }
     }
     if let Some((pair, what)) = first_conflict(draft) {
-        draft.plan.sides = pair.map(|tip| side(draft, tip)).into();
-        return Err(format!(
+        let sides = pair.map(|tip| side(draft, tip)).into();
+        return Err(Refusal::new(format!(
             "{what}; do not start or join both sides: check the paths, or choose the side whose data counts, and \
              name each server of the other with --lost"
-        ));
+        )).asking(Question::Side(sides)));
     }
     if draft.newest().is_none() && !named.is_empty() {
-        return Err("--lost names every server; keep the side whose data counts".into());
+        return Err(Refusal::new("--lost names every server; keep the side whose data counts"));
     }
     Ok(())
 }
@@ -195,7 +195,7 @@ fn run_since_restore(draft: &Draft<'_>, a: usize, b: usize) -> Option<String> {
         ));
     }
     let has_times = older.details.last_time.and(next_time).is_some();
-    let is_open = !has_times && !twins::is_unused_copy(draft, a);
+    let is_open = !has_times && !copies::is_unused(draft, a);
     (is_open && is_majority_behind(draft, older.log, newer.log.snapshot?)).then(|| {
         format!(
             "most voters lack confirmed writes of {second}, as after a restore, and the logs have no times that show \

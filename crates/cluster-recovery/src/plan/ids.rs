@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Agent, Draft, Group};
 use super::lost::{self, MIN_PREFIX};
-use super::{Action, Kind, any_order, emptying, twins};
+use super::{Action, Kind, Question, Refusal, any_order, emptying, twins};
 use crate::facts::{PeersFile, Raft, host_of, is_id};
 use crate::log::{Log, Server};
 
 /// Writes back the ids of servers with a log that are missing, cut, copied or newly generated.
-pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let (known, before) = (draft.ever_known(), draft.agents.clone());
     let mut rightful = Group::new();
     for (at, log) in draft.logs() {
@@ -61,7 +61,7 @@ pub(super) fn restore(draft: &mut Draft<'_>) -> Result<(), String> {
 }
 
 /// Sets the log of a server without a known id aside, if a newer log has its writes or the operator gives them up.
-fn give_up_nameless(draft: &mut Draft<'_>, at: usize, log: &Log) -> Result<(), String> {
+fn give_up_nameless(draft: &mut Draft<'_>, at: usize, log: &Log) -> Result<(), Refusal> {
     let (agent, title) = (&draft.agents[at], draft.title(at));
     let others: Group = draft.logs().iter().map(|it| it.0).filter(|other| *other != at).collect();
     let is_covered = twins::is_covered(draft, at);
@@ -73,25 +73,17 @@ fn give_up_nameless(draft: &mut Draft<'_>, at: usize, log: &Log) -> Result<(), S
         twins::give_up(draft, at);
         return Ok(());
     }
-    let advice = advice_on_address(agent);
+    let advice = agent.advice_on_address();
     let or_else = match (others.is_empty(), is_covered) {
         (true, _) => "",
         (false, true) => "; or else name it with --lost, which loses no write",
         (false, false) => "; or else name it with --lost, which loses the writes that only it has",
     };
-    if !others.is_empty() {
-        draft.plan.sides = vec![twins::side(draft, &others, &Group::from([at]))];
-    }
-    Err(format!("no file shows the right node id of {title}; {advice}{or_else}"))
-}
-
-/// Says how the address of a server can show its id.
-pub(super) fn advice_on_address(agent: &Agent<'_>) -> &'static str {
-    if agent.config().is_some_and(|config| config.rpc_address.is_some()) {
-        "name its move with --map OLD=NEW if its data was written at another address"
-    } else {
-        "give its address with --config, and with --map OLD=NEW if that address is new"
-    }
+    let side = (!others.is_empty()).then(|| twins::side(draft, &others, &Group::from([at])));
+    Err(Refusal {
+        question: side.map(|side| Question::Side(vec![side])),
+        text: format!("no file shows the right node id of {title}; {advice}{or_else}"),
+    })
 }
 
 /// Lets agents without a log generate a new id if theirs is damaged or taken. `peers` are the new voters, if any.
@@ -125,16 +117,7 @@ pub(super) fn renew(draft: &mut Draft<'_>, peers: Option<&[Server]>) {
         if let Some(fault) = fault {
             draft.cause(Kind::NodeId, format!("{title} {fault}"));
         }
-        ask_for_new(draft, at);
-    }
-}
-
-/// Plans that an agent gets a new id at its next start.
-pub(super) fn ask_for_new(draft: &mut Draft<'_>, at: usize) {
-    if draft.agents[at].config().is_some_and(|config| config.id.is_some()) {
-        draft.step(at, Action::Configure, "Give it a new node_id in its configuration".into());
-    } else {
-        draft.move_away(at, "node-id");
+        draft.renew_id(at);
     }
 }
 

@@ -8,7 +8,7 @@
 //! A wrong host looks like a move, and a server too many like a lost one. They need no rule of their own.
 
 use super::draft::{Agent, Draft};
-use super::lost;
+use super::{Refusal, lost};
 use crate::facts::{Facts, Product, host_of, is_id};
 use crate::log::{Log, Server};
 
@@ -58,7 +58,7 @@ pub(super) fn fault(draft: &Draft<'_>, newest: &Log) -> Option<String> {
 }
 
 /// Returns an address that Raft has for a server, with the port on which the server really serves Raft.
-pub(super) fn with_rpc_port(draft: &Draft<'_>, at: usize, listed: &str) -> Result<String, String> {
+pub(super) fn with_rpc_port(draft: &Draft<'_>, at: usize, listed: &str) -> Result<String, Refusal> {
     let (agent, product) = (&draft.agents[at], draft.product);
     let own = agent.facts.gossip.owner.as_ref().or_else(|| draft.node_at(listed));
     let gossip = own.map_or(product.gossip_port(), |own| port_of(&own.address));
@@ -76,10 +76,10 @@ pub(super) fn with_rpc_port(draft: &Draft<'_>, at: usize, listed: &str) -> Resul
     let usual = Some(product.rpc_port()).filter(|_| has_usual_ports);
     let right = configured.or(tried.first().copied()).or(Some(port).filter(may_be_rpc)).or(usual);
     right.map(|port| format!("{}:{port}", host_of(listed))).ok_or_else(|| {
-        format!(
+        Refusal::new(format!(
             "Raft has {} at its gossip address {listed}, and no file shows its RPC port; add --config",
             agent.title()
-        )
+        ))
     })
 }
 

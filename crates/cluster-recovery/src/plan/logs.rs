@@ -1,14 +1,14 @@
 //! Decides which logs a server can start with, and gives up the smallest damaged piece of the others.
 
 use super::draft::{Agent, Draft};
-use super::{Action, Kind, emptying, keys, new_cluster, salvage};
+use super::{Action, Kind, Refusal, emptying, keys, new_cluster, salvage};
 use crate::facts::Raft;
 
 /// Refuses an unknown layout, and sets damaged logs aside.
 ///
 /// A server whose log is damaged loses its whole `raft`, also an intact snapshot: with the snapshot alone it would vote
 /// for logs that lack writes which it has confirmed.
-pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     new_cluster::refuse(draft)?;
     let salvage = salvage::consider(draft);
     for at in 0..draft.agents.len() {
@@ -17,7 +17,9 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
             // A client does not read the `raft` that is left from its time as a server.
             _ if !facts.is_server => {}
             Raft::Unknown(why) => {
-                return Err(format!("the Raft data of {title} has an unknown layout: {why}"));
+                return Err(Refusal::new(format!(
+                    "the Raft data of {title} has an unknown layout: {why}"
+                )));
             }
             // A log that is being written can look damaged.
             Raft::Damaged(why) if !facts.is_running => {
@@ -44,11 +46,11 @@ pub(super) fn check_readable(draft: &mut Draft<'_>) -> Result<(), String> {
     } else {
         "no server here has Raft data"
     };
-    Err(format!(
+    Err(Refusal::new(format!(
         "{fault}; only if no other server has a log or a snapshot either, begin a new cluster and restore a backup{}{}",
         keys::for_restore(draft.product),
         salvage::plain_start(draft, 0)
-    ))
+    )))
 }
 
 /// Moves damaged snapshots away from the logs that stay.

@@ -6,8 +6,8 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Missing;
 use super::draft::{Agent, Draft, listed};
+use super::{Missing, Question, Refusal};
 use crate::facts::{Node, PeersFile, Raft, host_of, without_suffix};
 use crate::log::{Log, Position, Server};
 
@@ -31,7 +31,7 @@ impl Lost {
 }
 
 /// Resolves each word. One that names no server gives up nothing, so a misspelt name still leaves its voter unnamed.
-pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
+pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, Refusal> {
     let (mut lost, mut unknown) = (Lost::default(), Vec::new());
     let known =
         if draft.circumstances.lost.is_empty() { Vec::new() } else { known_with_words(draft) };
@@ -52,9 +52,9 @@ pub(super) fn resolve(draft: &mut Draft<'_>) -> Result<Lost, String> {
         let ids: Vec<_> = meant.map(|(server, _)| server.id.clone()).collect();
         if given.is_empty() && ids.is_empty() {
             if known.iter().any(|(_, has_word)| has_word(word)) {
-                return Err(format!(
+                return Err(Refusal::new(format!(
                     "--lost {word} names a server whose log is intact; leave it out"
-                ));
+                )));
             }
             unknown
                 .push(format!("--lost {word} names no server that Raft knows, and has no effect"));
@@ -116,15 +116,10 @@ fn server_setting(draft: &Draft<'_>) -> &'static str {
 }
 
 /// Refuses to go on without voters that the operator has not named.
-pub(super) fn require_named(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
+pub(super) fn require_named(draft: &Draft<'_>, lost: &Lost) -> Result<(), Refusal> {
     let unnamed = unnamed(draft, lost);
     if unnamed.is_empty() {
         return Ok(());
-    }
-    draft.plan.unconfirmed_losses = words(draft, &unnamed);
-    draft.plan.unconfirmed_losses.sort_unstable();
-    if let Some(refusal) = about_demoted(draft, &unnamed) {
-        return Err(refusal);
     }
     let is_given = |voter: &Missing| {
         draft.agents.iter().any(|agent| agent.has_id(&voter.id) && agent.facts.raft != Raft::Empty)
@@ -135,7 +130,8 @@ pub(super) fn require_named(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), St
         "; add the directories, or the output of `serfsnap facts` on those machines, or name with --lost what is gone \
          for good"
     };
-    Err(format!("a leader needs the Raft data of {}{advice}", described(&unnamed)))
+    let text = format!("a leader needs the Raft data of {}{advice}", described(&unnamed));
+    Err(ask(draft, &unnamed, text))
 }
 
 /// Refuses unless each server that any list of Raft names is given or named as lost. Returns those that are not given.
@@ -144,7 +140,7 @@ pub(super) fn require_named(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), St
 pub(super) fn require_every_server<'a>(
     draft: &mut Draft<'a>,
     lost: &Lost,
-) -> Result<Vec<&'a Server>, String> {
+) -> Result<Vec<&'a Server>, Refusal> {
     let mut absent = draft.ever_known();
     let mut seen = BTreeSet::new();
     absent.retain(|server| seen.insert(&server.id) && !has_agent(draft, server));
@@ -153,18 +149,21 @@ pub(super) fn require_every_server<'a>(
     if unnamed.is_empty() {
         return Ok(absent);
     }
-    draft.plan.unconfirmed_losses = words(draft, &unnamed);
-    draft.plan.unconfirmed_losses.sort_unstable();
-    let refusal = about_demoted(draft, &unnamed).unwrap_or_else(|| {
-        format!(
-            "--any-order needs every server that Raft has known, and {} could return with an old log; add the \
-             directories, or the output of `serfsnap facts` on those machines, or name with --lost what is gone for \
-             good",
-            described(&unnamed)
-        )
-    });
+    let text = format!(
+        "--any-order needs every server that Raft has known, and {} could return with an old log; add the directories, \
+         or the output of `serfsnap facts` on those machines, or name with --lost what is gone for good",
+        described(&unnamed)
+    );
+    let refusal = ask(draft, &unnamed, text);
     draft.plan.missing = unnamed;
     Err(refusal)
+}
+
+/// Asks whether these servers are lost. If one of them is now configured as a client, that is said in place of `text`.
+fn ask(draft: &Draft<'_>, unnamed: &[Missing], text: String) -> Refusal {
+    let mut words = words(draft, unnamed);
+    words.sort_unstable();
+    Refusal::new(about_demoted(draft, unnamed).unwrap_or(text)).asking(Question::Losses(words))
 }
 
 /// Returns the voters of the fresh logs that no server with a log stands for, sorted by id.
@@ -195,7 +194,7 @@ pub(super) fn warn_of_losses(draft: &mut Draft<'_>, newest: &Log) {
 pub(super) fn warn_of_lost_writes(draft: &mut Draft<'_>, newest: &Log) {
     let mut unseen = draft.plan.missing.clone();
     unseen.retain(|voter| demoted(draft, &voter.id).is_none());
-    if draft.plan.fallback.is_none() && !unseen.is_empty() {
+    if draft.plan.salvaged.is_none() && !unseen.is_empty() {
         draft.plan.warnings.push(format!(
             "writes after entry {} are lost if only {} had them; no file here can show that",
             newest.last.index,

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::draft::{Agent, Draft, listed};
 use super::kept::{Kept, Lowering};
 use super::restart::{self, Restarted};
-use super::{Fallback, GiveUp, lost};
+use super::{Fallback, GiveUp, Question, Refusal, lost};
 use crate::details::{Reading, Snapshot};
 use crate::log::{Log, Position, Store};
 
@@ -55,7 +55,7 @@ impl<'r, 'a> NewHistory<'r, 'a> {
     }
 
     /// Returns what each server keeps, or else asks which of two histories counts.
-    pub(super) fn lowering(&self, draft: &mut Draft<'a>) -> Result<Lowering, String> {
+    pub(super) fn lowering(&self, draft: &Draft<'a>) -> Result<Lowering, Refusal> {
         let rivals = self.rivals(draft);
         let newest = rivals.iter().map(|(_, snapshot)| snapshot.at.index).max();
         let goes_back = newest.is_some() && newest == draft.choices.back_to;
@@ -151,34 +151,35 @@ impl<'r, 'a> NewHistory<'r, 'a> {
     /// Offers both histories. `snapshot` is the newest of the rivals, and belongs to the server `at`.
     fn ask(
         &self,
-        draft: &mut Draft<'a>,
+        draft: &Draft<'a>,
         rivals: &[(usize, &Snapshot)],
         at: usize,
         snapshot: &Snapshot,
-    ) -> String {
+    ) -> Refusal {
         let (agent, index) = (&draft.agents[at], snapshot.at.index);
         let hint = if agent.facts.details.raft.has_deposed_tail {
             "; after an ordinary change of the leader, the entries of that log were never confirmed, so the snapshot counts"
         } else {
             ""
         };
-        draft.plan.fallback = Some(Fallback {
+        let fallback = Fallback {
             agent: agent.number,
             folder: snapshot.folder.clone(),
             at: snapshot.at,
             time: snapshot.time,
             store: agent.facts.details.raft.store.unwrap_or(Store::Bolt),
-        });
+        };
         let writes = self.only_in_snapshot(draft, rivals, index);
         let condition =
             format!("To keep the writes since the terms began again, and give up {writes}");
-        draft.plan.give_up = Some(GiveUp { condition, index });
-        format!(
+        let give_up = Some(GiveUp { condition, index });
+        let text = format!(
             "Raft's terms have begun again, as after a deleted raft.db or raft/wal, and {} of {} has writes that the \
              entries since then do not build on; start no server, and choose which of the two counts{hint}",
             draft.path(at, &snapshot.folder),
             draft.title(at)
-        )
+        );
+        Refusal::new(text).asking(Question::BackTo { fallback, give_up })
     }
 
     /// Describes the writes of the rivals, of which the newest ends at the entry `end`.

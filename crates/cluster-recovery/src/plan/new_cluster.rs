@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Agent, Draft, listed};
-use super::{Kind, keys};
+use super::{Kind, Refusal, keys};
 use crate::facts::{Keyring, Raft};
 
 /// Refuses if the servers have run, and no file has a trace of a leader.
-pub(super) fn refuse(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn refuse(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let servers: Vec<_> = draft.agents.iter().filter(|agent| agent.facts.is_server).collect();
     let has_run = |agent: &&Agent<'_>| agent.facts.details.raft.store.is_some();
     if !servers.iter().any(has_run) || servers.iter().any(|agent| has_had_leader(agent)) {
@@ -33,12 +33,12 @@ pub(super) fn refuse(draft: &mut Draft<'_>) -> Result<(), String> {
     for (kind, text) in causes {
         draft.cause(kind, text);
     }
-    Err(format!(
+    Err(Refusal::new(format!(
         "no server here has Raft data, so the cluster has never had a leader, or its servers were wiped; if it once had \
          data, look for another server with a log or a snapshot, and only if there is none, begin a new cluster and \
          restore a backup{}; if it is new, mend the likely cause below, and start the servers",
         keys::for_restore(draft.product)
-    ))
+    )))
 }
 
 /// Returns whether a server has anything that only an election or a leader leaves.

@@ -14,6 +14,7 @@
 //! are ahead of it. But if s3 has last voted for s1, in a term that s1 has forgotten, s3 must start with s2.
 
 use super::draft::{Agent, Draft, Group, listed};
+use super::{Question, Refusal};
 use crate::details::Ballot;
 use crate::log::{Log, Server};
 
@@ -53,7 +54,7 @@ struct Voters<'a> {
 pub(super) fn find(
     draft: &Draft<'_>,
     can_lead: impl Fn(&Group) -> bool,
-) -> Result<Option<Order>, String> {
+) -> Result<Option<Order>, Refusal> {
     let (fresh, mut logs) = (draft.fresh(), draft.logs());
     let all = with_logs(draft);
     // No order is better than "all at once" with every log, so the usual cluster needs no search.
@@ -84,7 +85,7 @@ pub(super) fn find(
 ///
 /// A stale server keeps its old list of voters until the leader reaches it, so it can still be elected by other stale
 /// or empty servers.
-pub(super) fn after_peers_file(draft: &Draft<'_>) -> Result<Order, String> {
+pub(super) fn after_peers_file(draft: &Draft<'_>) -> Result<Order, Refusal> {
     let (first, stale, none) = (draft.fresh(), draft.stale(), Group::new());
     let by_logs =
         Voters { writers: &first, majority: first.len() / 2 + 1, ..Voters::all(&stale, &none) };
@@ -226,7 +227,7 @@ fn may_repeat_vote(voter: &Agent<'_>, candidate: &Agent<'_>) -> bool {
         && voter.facts.details.raft.ballot.as_ref().is_none_or(is_for_it)
 }
 
-fn refusal(draft: &Draft<'_>) -> String {
+fn refusal(draft: &Draft<'_>) -> Refusal {
     let stale = listed(draft.stale().into_iter().map(|at| draft.title(at)));
     let has_no_ballot =
         |agent: &Agent<'_>| agent.log.is_some() && agent.facts.details.raft.ballot.is_none();
@@ -235,10 +236,11 @@ fn refusal(draft: &Draft<'_>) -> String {
     } else {
         "a server would repeat its last vote"
     };
-    format!(
+    let text = format!(
         "no start order is safe, because {cause} for the older log of {stale}; move the folder raft of {stale} out of \
          the data directory, and ask again"
-    )
+    );
+    Refusal::new(text).asking(Question::OtherStart)
 }
 
 fn with_logs(draft: &Draft<'_>) -> Group {

@@ -10,13 +10,17 @@ use std::collections::BTreeSet;
 use super::draft::{Draft, FirstJudgement, Judged};
 use super::lost::{self, Lost};
 use super::stages::run_stages;
-use super::{Action, Circumstances, Step, salvage, stand_ins};
+use super::{Action, Circumstances, Refusal, Step, salvage, stand_ins};
 use crate::details::{Ballot, Owners, RaftDetails};
 use crate::facts::{Facts, Gossip, Keyring, Node, PeersFile, Product, Raft};
 use crate::log::Store;
 
 /// Refuses a plan after which `doctor` would refuse, or ask for more than the steps by hand that it already has.
-pub(super) fn check(draft: &Draft<'_>, after: &[Cow<'_, Facts>], lost: Lost) -> Result<(), String> {
+pub(super) fn check(
+    draft: &Draft<'_>,
+    after: &[Cow<'_, Facts>],
+    lost: Lost,
+) -> Result<(), Refusal> {
     if draft.plan.steps.iter().all(|step| step.action.file().is_none()) {
         return Ok(());
     }
@@ -33,7 +37,7 @@ pub(super) fn check(draft: &Draft<'_>, after: &[Cow<'_, Facts>], lost: Lost) -> 
         let own = draft.plan.steps.iter().filter(|step| step.agent == agent);
         own.filter(|step| step.action == Action::Configure).count()
     };
-    let fault = run_stages(&mut second).err().or_else(|| {
+    let fault = run_stages(&mut second).err().map(|refusal| refusal.text).or_else(|| {
         let is_new = |step: &&Step| {
             step.action.file().is_some()
                 || by_hand(&second, step.agent) > by_hand(draft, step.agent)
@@ -42,7 +46,7 @@ pub(super) fn check(draft: &Draft<'_>, after: &[Cow<'_, Facts>], lost: Lost) -> 
         Some(format!("{} would need a further step ({})", given[step.agent].0, step.text))
     });
     fault.map_or(Ok(()), |fault| {
-        Err(format!("the steps that would mend these faults leave a cluster that is not ready; after them, {fault}; check the names and addresses of the servers, and correct them with --map or --config"))
+        Err(Refusal::new(format!("the steps that would mend these faults leave a cluster that is not ready; after them, {fault}; check the names and addresses of the servers, and correct them with --map or --config")))
     })
 }
 

@@ -6,7 +6,8 @@ use super::draft::{Draft, listed};
 use super::kept::Lowering;
 use super::stages::run_stages;
 use super::{
-    Choices, Circumstances, Plan, any_order, emptying, history, lost, outcome, outside, stand_ins,
+    Choices, Circumstances, Plan, Refusal, any_order, emptying, history, lost, outcome, outside,
+    stand_ins,
 };
 use crate::details::Details;
 use crate::facts::Facts;
@@ -17,7 +18,7 @@ impl Plan {
     /// The steps depend neither on the order nor on the labels, so every machine arrives at the same plan.
     /// The caller must carry out [`Step::empty_log_term`](super::Step::empty_log_term).
     /// Facts that are not [current](Facts::is_current) get a refusal.
-    /// If only a snapshot is left, this refuses and names it as [`fallback`](Self::fallback).
+    /// If only a snapshot is left, this refuses and asks [`Question::BackTo`](super::Question::BackTo).
     #[must_use]
     pub fn new(agents: &[(&str, &Facts)], circumstances: Circumstances<'_>) -> Self {
         Self::with_empty_logs(Choices::default(), agents, circumstances)
@@ -115,7 +116,7 @@ impl Plan {
 }
 
 /// Refuses facts of another edition. A missing field looks like a missing fault, so they could give a false verdict.
-fn require_edition(agents: &[(&str, &Facts)]) -> Result<(), String> {
+fn require_edition(agents: &[(&str, &Facts)]) -> Result<(), Refusal> {
     let others = || agents.iter().filter(|(_, facts)| !facts.is_current());
     // One file can have the facts of several agents.
     let labels: BTreeSet<_> = others().map(|(label, _)| label).collect();
@@ -128,9 +129,9 @@ fn require_edition(agents: &[(&str, &Facts)]) -> Result<(), String> {
     } else {
         ("an older version of serfsnap, and can lack faults that decide the verdict", "this")
     };
-    Err(format!(
+    Err(Refusal::new(format!(
         "the facts in {} are from {fault}; install {version} version on every machine, and run `serfsnap facts` again \
          there",
         listed(labels)
-    ))
+    )))
 }

@@ -12,7 +12,7 @@
 
 use super::draft::{Agent, Draft};
 use super::lost::{self, Lost};
-use super::{Fallback, Kind, Side, emptying, history, keys};
+use super::{Fallback, Kind, Question, Refusal, Side, emptying, history, keys};
 use crate::details::Hole;
 use crate::facts::{Facts, Raft};
 use crate::log::{Configuration, Log, Store};
@@ -33,7 +33,7 @@ pub(super) fn log_of(facts: &Facts) -> Option<Log> {
 }
 
 /// Uses the snapshots of damaged servers in place of their logs, if one has confirmed writes that no intact log has.
-pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let intact = draft.newest().map(|newest| newest.last);
     let damaged = draft.agents.iter().filter(|agent| agent.log.is_none() && !agent.is_discarded);
     let snapshots = damaged.filter_map(|agent| agent.stored);
@@ -53,10 +53,10 @@ pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), String> {
             kept.for_each(|agent| agent.log = agent.stored);
         }
         (None, _, Some(index)) if !ends_at(draft, index) => {
-            return Err(format!(
+            return Err(Refusal::new(format!(
                 "--back-to {index} has no effect, because no snapshot reaches beyond the intact logs; leave it out; to \
                  replace the data with that of a backup, use `snapshot restore` once the cluster serves"
-            ));
+            )));
         }
         (None, ..) => {}
     }
@@ -64,7 +64,7 @@ pub(super) fn consider(draft: &mut Draft<'_>) -> Result<(), String> {
 }
 
 /// Keeps only the servers with the newest snapshot, and plans their empty logs, if the operator has agreed to the loss.
-pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), String> {
+pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Refusal> {
     give_up_intact_logs(draft, lost)?;
     history::settle(draft, &lost.with_logs(draft))?;
     let fresh = draft.fresh();
@@ -75,7 +75,7 @@ pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Stri
         return Ok(());
     };
     let index = fallback.at.index;
-    draft.plan.fallback = Some(fallback);
+    draft.plan.salvaged = Some(fallback.clone());
     // The files of these servers were read, and have nothing newer.
     let servers = draft.agents.iter().filter(|agent| agent.facts.is_server);
     lost.ids.extend(servers.filter_map(|agent| agent.id.clone()));
@@ -83,20 +83,21 @@ pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Stri
     let absent = voters.filter(|voter| draft.holder(voter).is_none());
     draft.plan.missing = absent.map(|voter| lost::missing(draft, voter)).collect();
     lost::require_named(draft, lost)?;
+    let question = Question::BackTo { fallback, give_up: None };
     if kept.is_empty() {
-        return Err(format!(
+        return Err(Refusal::new(format!(
             "no log is intact, and `recover` cannot write a new raft/wal for Nomad; restore the snapshot of entry {index} into \
              a new cluster{}{}",
             keys::for_restore(draft.product),
             plain_start(draft, index)
-        ));
+        )).asking(question));
     }
     if draft.choices.back_to != Some(index) {
-        return Err(format!(
+        return Err(Refusal::new(format!(
             "no log is intact, but a snapshot has the data up to entry {index}; to go back to it and lose all later \
              writes, use --back-to {index}{}",
             plain_start(draft, index)
-        ));
+        )).asking(question));
     }
     for (at, log) in draft.logs() {
         if kept.contains(&at) {
@@ -145,7 +146,7 @@ pub(super) fn plain_start(draft: &Draft<'_>, index: u64) -> String {
 /// Stops the plan if intact logs end before the snapshot, unless the operator has named them all as lost.
 ///
 /// Either side loses something: the logs lack confirmed writes, and may in turn have some of another history.
-fn give_up_intact_logs(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String> {
+fn give_up_intact_logs(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), Refusal> {
     let (salvaged, intact): (Vec<_>, Vec<_>) =
         draft.logs().into_iter().partition(|(at, _)| draft.agents[*at].is_salvaged());
     let newest = |logs: &[(usize, &Log)]| logs.iter().map(|(at, log)| (log.last, *at)).max();
@@ -156,18 +157,18 @@ fn give_up_intact_logs(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), String>
         let numbers =
             |logs: &[(usize, &Log)]| logs.iter().map(|(at, _)| draft.agents[*at].number).collect();
         let words = intact.iter().map(|(at, _)| lost::word_for_agent(draft, *at)).collect();
-        draft.plan.sides = vec![
+        let sides = vec![
             Side { keep: numbers(&salvaged), lost: words, back_to: Some(end.index) },
             Side { keep: numbers(&intact), lost: Vec::new(), back_to: Some(reach.index) },
         ];
-        draft.plan.fallback = fallback(&draft.agents[holder]);
-        return Err(format!(
+        draft.plan.salvaged = fallback(&draft.agents[holder]);
+        return Err(Refusal::new(format!(
             "the snapshot of {} has confirmed writes up to entry {}, but its log is damaged, and the intact logs end \
              at entry {}; add any other server, or choose the side whose data counts",
             draft.title(holder),
             end.index,
             reach.index
-        ));
+        )).asking(Question::Side(sides)));
     }
     for (at, _) in intact {
         let text = format!(

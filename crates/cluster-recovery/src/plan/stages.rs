@@ -3,8 +3,8 @@
 use super::draft::{Agent, Draft, FirstJudgement};
 use super::lost::{self, Lost};
 use super::{
-    addresses, any_order, election, emptying, files, gossip, headers, history, ids, keys, lists,
-    logs, salvage, startup, terms,
+    Refusal, addresses, any_order, election, emptying, files, gossip, headers, history, ids, keys,
+    lists, logs, salvage, startup, terms,
 };
 use crate::log::Server;
 
@@ -12,7 +12,7 @@ use crate::log::Server;
 ///
 /// A refusal has no steps, but it keeps the causes that were found before it. So the faults of single machines are
 /// looked for as early as possible, and the operator learns of them in the first run.
-pub(super) fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
+pub(super) fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, Refusal> {
     // The files of each machine.
     files::metadata(draft);
     startup::check(draft)?;
@@ -58,7 +58,7 @@ pub(super) fn run_stages(draft: &mut Draft<'_>) -> Result<Lost, String> {
 }
 
 /// Leaves only logs of one history in the draft. If a snapshot stands in for a damaged log, the cluster goes back to it.
-fn choose_history(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), String> {
+fn choose_history(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Refusal> {
     if draft.agents.iter().any(Agent::is_salvaged) {
         salvage::go_back(draft, lost)
     } else {
@@ -71,7 +71,7 @@ fn choose_history(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), String> 
 /// The election decides which logs stay, so their files are checked after it, but also if it ends in a refusal. For
 /// example, s1 is given alone, and has a leftover `peers.json`. The plan asks for the other voters, and still reports
 /// the file, with which s1 would take writes alone at its next start.
-fn plan_election(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Server>>, String> {
+fn plan_election(draft: &mut Draft<'_>, lost: &Lost) -> Result<Option<Vec<Server>>, Refusal> {
     let decision = match draft.newest() {
         // Only clients were given.
         None => Ok(None),

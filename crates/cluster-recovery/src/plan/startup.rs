@@ -8,7 +8,7 @@ mod storage;
 use self::Access::{Read, Unchecked, Write};
 use self::Who::{All, Clients, Nobody, Servers};
 use super::draft::{Agent, Draft, listed};
-use super::{Action, Kind, keys};
+use super::{Action, Kind, Refusal, keys};
 use crate::details::{ClientState, Owners, Unusable};
 use crate::facts::{Facts, Keyring, Product, Raft};
 
@@ -83,7 +83,7 @@ enum Access {
 }
 
 /// Refuses agents that would not use the given files in this cluster, and names configurations that they would refuse.
-pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     configuration::report(draft);
     storage::report(draft);
     product(draft)?;
@@ -170,7 +170,7 @@ pub(crate) fn loaded_paths(
 }
 
 /// Refuses if nothing but a log was found. Dkron and Vault use the same library, and also have `raft/raft.db`.
-fn product(draft: &Draft<'_>) -> Result<(), String> {
+fn product(draft: &Draft<'_>) -> Result<(), Refusal> {
     let has_own_files = |facts: &Facts| {
         facts.has_peers_info
             || facts.config.is_some()
@@ -182,11 +182,11 @@ fn product(draft: &Draft<'_>) -> Result<(), String> {
     if with_log.is_empty() || draft.agents.iter().any(|agent| has_own_files(agent.facts)) {
         return Ok(());
     }
-    Err(format!(
+    Err(Refusal::new(format!(
         "the Raft data of {with_log} may belong to another product: there is no peers.info, keyring or gossip snapshot; if \
          it belongs to {}, add --config",
         draft.product.name()
-    ))
+    )))
 }
 
 /// Returns the instruction that lets `user` use a file.

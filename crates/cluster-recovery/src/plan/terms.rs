@@ -11,13 +11,13 @@
 use super::draft::{Draft, listed};
 use super::lowering::NewHistory;
 use super::restart::{self, Doubt, Restarted};
-use super::{Action, Kind, Side, lost};
+use super::{Action, Kind, Question, Refusal, Side, lost};
 use crate::log::{Log, Position, Server};
 
 /// Ends the draft if terms have begun again, unless an intact log of a high enough term has all that those servers have.
 ///
 /// Such a log passes its term on. This stage comes before any other compares logs, because old terms look newer.
-pub(super) fn check_begun_again(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn check_begun_again(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let restarted = restart::all(draft, Doubt::None);
     let (low, sound) = sort_logs(draft, &restarted, Doubt::None);
     let is_covered = |(_, log): &(usize, &Log)| {
@@ -71,7 +71,7 @@ pub(super) fn change_snapshots(draft: &mut Draft<'_>) {
 pub(super) fn check_election(
     draft: &mut Draft<'_>,
     peers: Option<&[Server]>,
-) -> Result<(), String> {
+) -> Result<(), Refusal> {
     // The log that would have passed its term on may have been set aside since.
     check_begun_again(draft)?;
     refuse_low_majority(draft, peers)?;
@@ -79,7 +79,7 @@ pub(super) fn check_election(
 }
 
 /// Refuses an election that servers with a low term can hold alone, before another one has passed its term on.
-fn refuse_low_majority(draft: &mut Draft<'_>, peers: Option<&[Server]>) -> Result<(), String> {
+fn refuse_low_majority(draft: &mut Draft<'_>, peers: Option<&[Server]>) -> Result<(), Refusal> {
     let Some(newest) = draft.newest() else { return Ok(()) };
     let voters: Vec<_> =
         peers.unwrap_or(newest.servers()).iter().filter(|it| it.is_voter).collect();
@@ -94,7 +94,7 @@ fn refuse_low_majority(draft: &mut Draft<'_>, peers: Option<&[Server]>) -> Resul
 }
 
 /// Refuses a `peers.json` whose snapshot Raft would not take for its newest, so that the old voters would stay.
-fn refuse_ignored_peers(draft: &mut Draft<'_>) -> Result<(), String> {
+fn refuse_ignored_peers(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let is_below = |log: &Log| log.snapshot.is_some_and(|end| end.term > log.last.term);
     if draft.fresh_agents().filter_map(|agent| agent.log).any(is_below) {
         return Err(decide(draft, Doubt::Deposed));
@@ -107,19 +107,19 @@ fn refuse_ignored_peers(draft: &mut Draft<'_>) -> Result<(), String> {
         let next = format!("raft/snapshots/{term}-{index}-{next_ms}");
         let loaded = agent.facts.details.raft.snapshot.as_ref();
         if let Some(snapshot) = loaded.filter(|it| it.at == log.last && it.folder > next) {
-            return Err(format!(
+            return Err(Refusal::new(format!(
                 "{title} needs a peers.json, but Raft would ignore it: the time in the name of {} is ahead of the \
                  clock of this machine, so Raft would take that snapshot for newer than the one with the new voters; \
                  correct the clock, or wait until that time has passed, and ask again",
                 agent.facts.path(draft.product, &snapshot.folder)
-            ));
+            )));
         }
     }
     Ok(())
 }
 
 /// Asks the operator, or else leaves in the draft what each server keeps. Returns the refusal that ends this draft.
-fn decide(draft: &mut Draft<'_>, doubt: Doubt) -> String {
+fn decide(draft: &mut Draft<'_>, doubt: Doubt) -> Refusal {
     let restarted = restart::all(draft, doubt);
     let (low, sound) = sort_logs(draft, &restarted, doubt);
     let history = NewHistory::new(&restarted, &sound);
@@ -137,29 +137,30 @@ fn decide(draft: &mut Draft<'_>, doubt: Doubt) -> String {
     }
     match history.lowering(draft) {
         Ok(lowering) => draft.lowering = Some(lowering),
-        Err(question) => return question,
+        Err(refusal) => return refusal,
     }
-    format!(
+    Refusal::new(format!(
         "Raft's terms have begun again on {}, and no change of the snapshots mends that; name those servers with \
          --lost, or restore a backup into a new cluster",
         listed(begun.iter().map(|at| draft.title(*at)))
-    )
+    ))
 }
 
 /// Asks whether the servers with the low terms keep their data, or their rivals.
-fn choose_side(draft: &mut Draft<'_>, low: &[usize], rivals: &[usize]) -> String {
+fn choose_side(draft: &Draft<'_>, low: &[usize], rivals: &[usize]) -> Refusal {
     let side = |keep: &[usize], gone: &[usize]| Side {
         keep: keep.iter().map(|at| draft.agents[*at].number).collect(),
         lost: gone.iter().map(|at| lost::word_for_agent(draft, *at)).collect(),
         back_to: None,
     };
-    draft.plan.sides = vec![side(low, rivals), side(rivals, low)];
+    let sides = vec![side(low, rivals), side(rivals, low)];
     let [low, rivals] = [low, rivals].map(|side| listed(side.iter().map(|at| draft.title(*at))));
-    format!(
+    let text = format!(
         "the sides differ: Raft's terms have begun again on {low}, as after a deleted raft.db or raft/wal, but not on \
          {rivals}; start no server, choose the side whose data counts, and add --lost for each server of the other: \
          the writes since the deletion are on the first side"
-    )
+    );
+    Refusal::new(text).asking(Question::Side(sides))
 }
 
 /// Returns whether the snapshot that a server would load leaves out new writes that the server has.

@@ -4,13 +4,13 @@
 //! of Raft. But the clone of a lone server elects itself, and can have the only copy of confirmed writes.
 
 use super::draft::{Agent, Draft, Group, listed};
-use super::{Action, Kind, Side, history, ids, lost};
+use super::{Action, Kind, Question, Refusal, Side, copies, history, lost};
 use crate::log::Server;
 
 /// Sets the logs of twins aside that have no write of their own, and lets the operator choose among the others.
 ///
 /// `rightful` are the servers whose address or name Raft has for their id.
-pub(super) fn settle(draft: &mut Draft<'_>, rightful: &Group) -> Result<(), String> {
+pub(super) fn settle(draft: &mut Draft<'_>, rightful: &Group) -> Result<(), Refusal> {
     for (at, _) in draft.logs() {
         let twins = twins_of(draft, at);
         let is_named = |at: &usize| lost::is_named(draft, &draft.agents[*at]);
@@ -20,7 +20,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, rightful: &Group) -> Result<(), Stri
         }
     }
     let rightful =
-        &rightful.iter().copied().filter(|at| !is_unused_copy(draft, *at)).collect::<Group>();
+        &rightful.iter().copied().filter(|at| !copies::is_unused(draft, *at)).collect::<Group>();
     for (at, _) in draft.logs().into_iter().filter(|(at, _)| !rightful.contains(at)) {
         let twins = twins_of(draft, at);
         if !twins.is_disjoint(rightful) && is_covered(draft, at) {
@@ -55,7 +55,7 @@ pub(super) fn side(draft: &Draft<'_>, keep: &Group, gone: &Group) -> Side {
 }
 
 /// Offers to keep each of the twins, and returns the refusal.
-fn ask(draft: &mut Draft<'_>, twins: &Group, rightful: &Group) -> String {
+fn ask(draft: &Draft<'_>, twins: &Group, rightful: &Group) -> Refusal {
     let keeping = |&kept: &usize| {
         let gone = twins - &Group::from([kept]);
         let stays = |at: &usize| {
@@ -64,7 +64,6 @@ fn ask(draft: &mut Draft<'_>, twins: &Group, rightful: &Group) -> String {
         side(draft, &draft.logs().into_iter().map(|(at, _)| at).filter(stays).collect(), &gone)
     };
     let sides = twins.iter().map(keeping).collect();
-    draft.plan.sides = sides;
     let label = |at: &usize| draft.agents[*at].label;
     let has_all = |one: &&usize| twins.iter().all(|at| at == *one || covers(draft, **one, *at));
     let complete: Group = twins.iter().filter(has_all).copied().collect();
@@ -79,12 +78,13 @@ fn ask(draft: &mut Draft<'_>, twins: &Group, rightful: &Group) -> String {
         let advice = is_spare.then(|| format!("; or else leave out the copy {short}"));
         (format!("only the log of {full} has all their writes"), advice.unwrap_or_default())
     };
-    format!(
+    let text = format!(
         "{} are directories of the same server, and {writes}; start only one of them: choose the one whose data \
          counts, and name each other one with --lost{or_else}{}",
         listed(twins.iter().map(label)),
         doubt(draft, twins, rightful).unwrap_or_default()
-    )
+    );
+    Refusal::new(text).asking(Question::Side(sides))
 }
 
 /// Returns the end of a refusal, if a further flag can show that a twin is another node than its files suggest.
@@ -92,7 +92,7 @@ fn doubt(draft: &Draft<'_>, twins: &Group, rightful: &Group) -> Option<String> {
     // With a voter that no directory stands for, one twin may be that voter with a copied id.
     let has_vacancy = !lost::missing_voters(draft).is_empty();
     if let Some(&at) = twins.difference(rightful).next().filter(|_| has_vacancy) {
-        let (advice, title) = (ids::advice_on_address(&draft.agents[at]), draft.title(at));
+        let (advice, title) = (draft.agents[at].advice_on_address(), draft.title(at));
         return Some(format!("; if {title} is another server of Raft, {advice}"));
     }
     // A twin without a name is later taken for the node at its address in Raft, which is the other one.
@@ -107,7 +107,7 @@ fn doubt(draft: &Draft<'_>, twins: &Group, rightful: &Group) -> Option<String> {
 
 /// Makes a twin that has lost its log a server of its own, which has neither the id nor the address in Raft.
 fn separate(draft: &mut Draft<'_>, at: usize, twins: &Group) {
-    ids::ask_for_new(draft, at);
+    draft.renew_id(at);
     draft.agents[at].id = None;
     if has_namesake(draft, at, twins) {
         let text = "Give it a node name and an address of its own, and join it to the cluster after its start";
@@ -134,27 +134,8 @@ fn may_have_led_apart(draft: &Draft<'_>, at: usize) -> bool {
         let has_id = |it: &&Agent<'_>| it.stored.is_some() && it.has_id(&voter.id);
         draft.agents.iter().filter(has_id).count() > 1
     };
-    let log = draft.agents[at].log.filter(|_| !is_unused_copy(draft, at));
+    let log = draft.agents[at].log.filter(|_| !copies::is_unused(draft, at));
     log.is_some_and(|log| log.voters().filter(is_doubled).count() >= log.majority())
-}
-
-/// Returns whether a server is configured for another address than the server whose files it has, and has never run.
-///
-/// If it still has a log, it must also have that server's id.
-pub(super) fn is_unused_copy(draft: &Draft<'_>, at: usize) -> bool {
-    let agent = &draft.agents[at];
-    let Some(owner) = &agent.facts.gossip.owner else { return false };
-    let is_elsewhere = |agent: &Agent<'_>| {
-        let configured = agent.config().and_then(|config| config.gossip_address.as_ref());
-        configured.is_some_and(|address| *address != owner.address)
-    };
-    let is_original = |other: &Agent<'_>| {
-        other.log.is_some()
-            && other.facts.gossip.owner.as_ref() == Some(owner)
-            && !is_elsewhere(other)
-            && (agent.log.is_none() || other.id == agent.id)
-    };
-    agent.facts.is_server && is_elsewhere(agent) && draft.agents.iter().any(is_original)
 }
 
 /// Returns the servers that will start with a log and the id of this one, which is among them.

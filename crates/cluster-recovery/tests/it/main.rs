@@ -3,6 +3,7 @@
 
 #[cfg(target_os = "linux")]
 mod agents;
+mod asked;
 mod damage;
 mod details;
 mod free_pages;

@@ -14,6 +14,7 @@ use test_support::{Rng, number, rounds};
 
 use self::raft::{VERSIONS, end, members, subsets, voters};
 use self::world::{Entry, MAX_TERM, Machine, Peer, World};
+use crate::asked::Asked;
 
 /// The number of clusters in the gate. `ORDERS_RUNS` sets another one.
 const RUNS: u16 = 4000;
@@ -80,14 +81,15 @@ impl World {
         if lacks_safe_order(&plan) {
             return self.check_economy(&plan).map(|_| "no safe order");
         }
-        if plan.sides.len() != 2 {
+        if plan.sides().len() != 2 {
             return Err(format!("refused without a choice: {:?}", plan.refusal));
         }
-        for side in &plan.sides {
+        for side in &plan.sides() {
             let chosen = self.plan(any_order, &side.lost);
             let kept: Vec<_> = side.keep.iter().map(|agent| self.given()[*agent]).collect();
             // Three histories need a second choice.
-            if (chosen.sides.is_empty() || chosen.refusal.is_none()) && !lacks_safe_order(&chosen) {
+            if (chosen.sides().is_empty() || chosen.refusal.is_none()) && !lacks_safe_order(&chosen)
+            {
                 self.check_plan(&chosen, &kept).map_err(|why| format!("for {side:?}: {why}"))?;
             }
         }
@@ -152,7 +154,7 @@ impl World {
 
     /// Returns whether the operator has to choose a side.
     fn is_split(&self) -> bool {
-        !self.plan(true, &[]).sides.is_empty()
+        !self.plan(true, &[]).sides().is_empty()
     }
 
     /// Checks that no log changes if some order is enough, and that an order is asked for only if it matters.
@@ -295,5 +297,5 @@ impl World {
 }
 
 fn lacks_safe_order(plan: &Plan) -> bool {
-    !plan.is_any_order && plan.refusal.is_some() && plan.needs_other_start
+    !plan.is_any_order && plan.question() == Some(&cluster_recovery::Question::OtherStart)
 }

@@ -19,6 +19,8 @@ use cluster_recovery::{
     Server, Snapshot, Store, TermHead, Turn, Verdict,
 };
 
+use crate::asked::Asked;
+
 const NOW: u64 = 2_000_000_000;
 const DAY: u64 = 24 * 3600;
 
@@ -222,7 +224,7 @@ impl Outage {
     /// Describes the steps and the servers that must wait. Edits of snapshots count only if `with_gossip`.
     fn summary(&self, with_gossip: bool) -> String {
         let plan = self.plan();
-        if let Some(refusal) = plan.refusal {
+        if let Some(refusal) = plan.why() {
             assert_eq!(plan.steps, []);
             return format!("refused: {refusal}");
         }
@@ -281,7 +283,7 @@ impl Outage {
 
     /// Returns the words for `--lost` of each side.
     fn sides(&self) -> Vec<String> {
-        self.plan().sides.into_iter().map(|side| side.lost.join(",")).collect()
+        self.plan().sides().into_iter().map(|side| side.lost.join(",")).collect()
     }
 
     #[track_caller]
@@ -354,7 +356,7 @@ fn only_the_newest_logs_are_listed() {
 fn the_operator_names_each_lost_voter() {
     let survivor = cluster(Consul, 3).without(&[2, 3]);
     survivor.check("!s2 at 10.0.1.2:8300 and s3 at 10.0.1.3:8300");
-    assert_eq!(survivor.plan().unconfirmed_losses, ["s2", "s3"]);
+    assert_eq!(survivor.plan().losses(), ["s2", "s3"]);
     survivor.clone().lost(&["s2"]).check("!needs the Raft data of s3");
     survivor.clone().lost(&["s2", "s4"]).check("!needs the Raft data of s3");
     assert!(
@@ -580,7 +582,7 @@ fn an_address_is_never_guessed_for_a_peers_file() {
     };
     let outage = cluster(Nomad, 3).with(ALL, started);
     outage.check("!confirm the moves");
-    assert_eq!(outage.plan().unconfirmed_moves[0], ("10.0.1.1".into(), "10.0.2.1".into()));
+    assert_eq!(outage.plan().moves()[0], ("10.0.1.1".into(), "10.0.2.1".into()));
     outage.moved(ALL).check(PEERS_FOR_ALL);
     let template = cluster(Nomad, 1).with(&[1], |facts| _ = config(facts)).plan();
     assert!(
@@ -767,7 +769,7 @@ fn after_a_peers_file_only_checksums_prove_a_common_history() {
     };
     let forked = led(vec![0, 0, 1], vec![0, 0, 2, 3]);
     forked.check("!contradict each other at or before entry 53");
-    let words: Vec<_> = forked.plan().sides.into_iter().map(|side| side.lost).collect();
+    let words: Vec<_> = forked.plan().sides().into_iter().map(|side| side.lost).collect();
     assert_eq!(words, [["s1"], ["s2"]]);
     forked.clone().lost(&["s1", "s3"]).check("s1 -raft, s1 term=4, s2 peers=2, s1 later");
     forked.clone().lost(&["s2", "s3"]).check("s2 -raft, s2 term=4, s2 -node-id, s2 later");
@@ -807,7 +809,7 @@ fn the_only_server_learns_that_a_plain_start_keeps_more_than_its_snapshot() {
     let advice = "a plain start loses less, because it keeps the entries up to 45";
     let is_advised = |outage: Outage| {
         let holed = outage.with(&[1], |facts| facts.details.raft.wal.before_hole = Some(45));
-        holed.plan().refusal.unwrap().contains(advice)
+        holed.plan().why().unwrap().contains(advice)
     };
     for product in [Consul, Nomad] {
         assert!(is_advised(cluster(product, 1).with(&[1], only_snapshot(40))));
@@ -828,7 +830,7 @@ fn the_advice_for_a_hole_zeroes_the_rest_of_the_file_before_any_start() {
                 hole
             });
         });
-        holed.plan().refusal.unwrap()
+        holed.plan().why().unwrap()
     };
     let command = "`truncate -s 216 raft/wal/1-a.wal && truncate -s 4096 raft/wal/1-a.wal && sync`";
     assert!(advice(Some("1-a.wal")).contains(command));
@@ -872,7 +874,7 @@ fn lost_servers_are_the_cause_with_any_order_too() {
 fn only_the_newest_snapshots_get_an_empty_log() {
     let solo = cluster(Consul, 1).with(&[1], only_snapshot(40));
     solo.check("!use --back-to 40");
-    assert_eq!(solo.plan().fallback.unwrap().at, at(2, 40));
+    assert_eq!(solo.plan().fallback().unwrap().at, at(2, 40));
     solo.clone().back_to(39).check("!use --back-to 40");
     solo.clone().back_to(40).check("s1 term=2");
     let wal = solo.with(&[1], |facts| facts.details.raft.store = Some(Store::Wal)).back_to(40);
@@ -908,7 +910,7 @@ fn no_log_is_emptied_beside_an_intact_one() {
         refused.check("!confirmed writes up to entry 60");
     }
     let sides: Vec<_> =
-        beyond.plan().sides.into_iter().map(|it| (it.lost.join(","), it.back_to)).collect();
+        beyond.plan().sides().into_iter().map(|it| (it.lost.join(","), it.back_to)).collect();
     assert_eq!(sides, [("s2,s3".into(), Some(60)), (String::new(), Some(50))]);
     beyond.clone().back_to(50).check("s1 -raft, s1 term=3, s1 -node-id, s1 later");
     beyond.lost(&["s2", "s3"]).back_to(60).check(
@@ -965,7 +967,7 @@ fn a_configuration_alone_moves_no_server() {
         plan.causes[0].text,
         "s3 last ran at 10.0.1.3:8300, but its configuration has 10.0.1.7:8300"
     );
-    assert_eq!(plan.unconfirmed_moves, [("10.0.1.3".into(), "10.0.1.7".into())]);
+    assert_eq!(plan.moves(), [("10.0.1.3".into(), "10.0.1.7".into())]);
     configured.clone().map(&[(3, 7)]).check_gossip("s1 +s3, s2 +s3");
     configured.map(&[(3, 3)]).check_gossip("");
 }

@@ -19,6 +19,8 @@ use serde_json::json;
 use tempfile::TempDir;
 use test_support::raft_db::RaftDb;
 
+use crate::asked::Asked;
+
 const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../corpus/nomad-servers");
 const ALL: [&str; 3] = ["s1", "s2", "s3"];
 const OLD_KEY: &str = "11111111-0000-0000-0000-000000000000.nks.json";
@@ -167,13 +169,13 @@ fn another_datacenter_or_region_stops_the_plan() {
         let recorded =
             format!("{key} east by its configuration, but has its Raft data as s1.{old}");
         let mut facts = servers.facts();
-        assert!(plan(&facts).refusal.unwrap().contains(&recorded));
+        assert!(plan(&facts).why().unwrap().contains(&recorded));
         // After a compaction, and then without the node.
         (facts[0].gossip.owner, facts[0].wan_gossip.owner) = (None, None);
-        assert!(plan(&facts).refusal.unwrap().contains(&recorded));
+        assert!(plan(&facts).why().unwrap().contains(&recorded));
         facts[0].gossip.alive.remove(0);
         facts[0].wan_gossip.alive.clear();
-        let refusal = plan(&facts).refusal.unwrap();
+        let refusal = plan(&facts).why().unwrap();
         assert!(
             refusal.contains(&format!("{key} east, but s2")) && refusal.contains(old),
             "{refusal}"
@@ -191,7 +193,7 @@ fn a_server_keeps_its_data_only_in_the_datacenter_or_region_of_that_data() {
             (format!("{key} = \"{default}\""), "by its configuration"),
         ] {
             servers.configs = [(); 3].map(|()| config.clone());
-            let refusal = servers.plan().refusal.unwrap();
+            let refusal = servers.plan().why().unwrap();
             assert!(refusal.contains(&format!("{key} {default} {source}")), "{refusal}");
             assert!(refusal.contains("returning server") && !refusal.contains("snapshot"));
             let setting = refusal.split('`').nth(1).unwrap();
@@ -203,7 +205,7 @@ fn a_server_keeps_its_data_only_in_the_datacenter_or_region_of_that_data() {
         let mut facts = servers.facts();
         let pool = if product == Nomad { &mut facts[0].gossip } else { &mut facts[0].wan_gossip };
         pool.owner.as_mut().unwrap().name = "s1.us".into();
-        assert!(plan(&facts).refusal.unwrap().contains("as s1.us"));
+        assert!(plan(&facts).why().unwrap().contains("as s1.us"));
         (facts[0].raft, facts[0].id) = (Raft::Empty, None);
         assert_eq!(plan(&facts).refusal, None);
     }
@@ -215,7 +217,7 @@ fn a_region_with_dots_is_compared_whole() {
     (servers.suffix, servers.configs[0]) = ("us.east", "region = \"us.east\"".into());
     servers.check(&[]);
     servers.configs[0] = "region = \"eu.east\"".into();
-    let refusal = servers.plan().refusal.unwrap();
+    let refusal = servers.plan().why().unwrap();
     assert!(refusal.contains("as s1.us.east") && !refusal.contains("\"east\""), "{refusal}");
 }
 
@@ -232,7 +234,7 @@ fn a_run_beside_the_servers_of_another_region_does_not_move_the_data() {
         gossip.alive.extend(stranger.map(|name| node(name, "10.0.9.1")));
         gossip.alive.sort_unstable();
         gossip.alive.dedup();
-        plan(&facts).refusal
+        plan(&facts).why()
     };
     assert!(refusal("global", "eu", Some("far.global")).unwrap().contains("`region = \"eu\"`"));
     assert_eq!(refusal("eu", "eu", Some("far.global")), None);
@@ -321,7 +323,7 @@ fn the_configuration_must_name_the_store_that_was_read() {
         let mut facts = servers.facts();
         let Raft::Log(log) = &mut facts[0].raft else { panic!("no log") };
         log.store = store;
-        let refusal = plan(&facts).refusal;
+        let refusal = plan(&facts).why();
         assert_eq!(refusal.map(|text| text.contains("raft_logstore")), is_refused.then_some(true));
     }
 }
@@ -355,10 +357,10 @@ fn a_sealed_log_moves_away_only_if_another_has_its_entries() {
     let equal = sealed(|_| {});
     assert!(steps(&equal)[0].starts_with("s1: Move raft away"));
     let ahead = sealed(|log| log.last.index += 1);
-    assert!(ahead.refusal.unwrap().contains("give s1 a raft/peers.json that lists only itself"));
+    assert!(ahead.why().unwrap().contains("give s1 a raft/peers.json that lists only itself"));
     assert!(ahead.causes[0].text.contains("s1 cannot add entries"));
     let forked = sealed(|log| log.blocks.iter_mut().for_each(|block| block.sum ^= 1));
-    assert!(forked.refusal.unwrap().contains("contradict each other") && forked.sides.len() == 2);
+    assert!(forked.why().unwrap().contains("contradict each other") && forked.sides().len() == 2);
 }
 
 #[test]
@@ -368,7 +370,7 @@ fn a_log_that_ends_before_its_snapshot_is_renewed_as_a_sealed_one_is() {
     let equal = plan(&facts);
     assert!(steps(&equal)[0].starts_with("s1: Move raft away"));
     assert!(equal.causes[0].text.contains("because that log ends before its snapshot"));
-    let alone = plan(&facts[..1]).refusal.unwrap();
+    let alone = plan(&facts[..1]).why().unwrap();
     assert!(alone.contains("give s1 a raft/peers.json that lists only itself"), "{alone}");
 }
 
@@ -459,7 +461,7 @@ fn a_log_alone_may_be_of_another_product() {
     let servers = Servers::new(Consul);
     fs::remove_file(servers.path("s1/raft/peers.info")).unwrap();
     let facts = read::directory(&servers.path("s1"), None).unwrap();
-    assert!(plan(&[facts]).refusal.unwrap().contains("may belong to another product"));
+    assert!(plan(&[facts]).why().unwrap().contains("may belong to another product"));
 }
 
 #[test]
@@ -473,7 +475,7 @@ fn facts_of_another_edition_are_listed_but_give_no_plan() {
         assert!(!mixed[1].matches(&current[1]));
         let refused = plan(&mixed);
         assert_eq!((refused.agents.len(), refused.steps.len(), refused.causes.len()), (3, 0, 0));
-        let why = refused.refusal.unwrap();
+        let why = refused.why().unwrap();
         assert!(why.starts_with(&format!("the facts in s2 are from {version} version")), "{why}");
         assert!(why.contains("run `serfsnap facts` again"), "{why}");
     }

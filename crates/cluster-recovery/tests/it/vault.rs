@@ -17,6 +17,8 @@ use test_support::{
     spin_until, unused_host, wait_until,
 };
 
+use crate::asked::Asked;
+
 /// The number of kills with all rounds. `VAULT_KILLS` sets another one.
 const KILLS: u16 = 20;
 /// The number of writes in flight, so that a batch has several entries.
@@ -75,7 +77,7 @@ fn after_the_advice_for_a_hole_no_restart_loses_a_write() {
     let mut facts = read::directory(vault.folder.path(), None).unwrap();
     (facts.product, facts.has_peers_info) = (Some(Product::Consul), true);
     let nothing = Circumstances { lost: &[], now: 0, moved: &|_| None, reach: &|_, _| Vec::new() };
-    let refusal = Plan::new(&[("s1", &facts)], nothing).refusal.unwrap();
+    let refusal = Plan::new(&[("s1", &facts)], nothing).why().unwrap();
     let advice = refusal.split('`').find(|part| part.starts_with("truncate")).expect(&refusal);
     let size = fs::metadata(&path).unwrap().len();
     assert!(

@@ -6,7 +6,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use cluster_recovery::{Member, Plan, host_of};
+use cluster_recovery::{Member, Plan, Question, Refusal, host_of};
 use serfsnap_files::address;
 use serfsnap_files::lists::address_map::{Map, Moves};
 use serfsnap_files::output::escape::listed;
@@ -19,6 +19,9 @@ use super::page::joined;
 
 /// The maximum number of a machine's addresses in a sentence. A host of containers can have hundreds.
 const MAX_ADDRESSES: usize = 5;
+/// The end of each refusal for an address.
+pub(super) const WAY_ON: &str = "name the true address of each server with --map, also to confirm one behind NAT; if a \
+    configuration is wrong, or a machine has changed since its facts, correct that and run `serfsnap facts` again";
 
 /// The result for the servers of one plan, in the order of the arguments.
 pub(super) struct AddressCheck<'a> {
@@ -91,20 +94,22 @@ impl<'a> AddressCheck<'a> {
         mapping: &Mapping,
         plan: &'a Plan,
     ) -> Option<Self> {
-        let why = plan.refusal.as_ref()?;
-        Some(Self::new(given, mapping, plan)).filter(|it| it.refusal().as_ref() == Some(why))
+        matches!(plan.question(), Some(Question::UnusableAddresses(_)))
+            .then(|| Self::new(given, mapping, plan))
     }
 
     /// Returns why the plan must not be carried out, if an address cannot work and is not confirmed.
-    pub(super) fn refusal(&self) -> Option<String> {
-        let faults: Vec<_> = self.refused().filter_map(|it| self.fault(it)).collect();
-        (!faults.is_empty()).then(|| {
-            format!(
-                "{}; name the true address of each server with --map, also to confirm one behind NAT; if a configuration \
-                 is wrong, or a machine has changed since its facts, correct that and run `serfsnap facts` again",
-                faults.join(", and ")
-            )
-        })
+    ///
+    /// `open` are the servers whose addresses the operator must fill in.
+    pub(super) fn refusal(&self, open: &[&Checked<'_>]) -> Refusal {
+        let open = open.iter().map(|it| (it.member.agent, it.key.clone())).collect();
+        Refusal::new(format!("{}; {WAY_ON}", self.faults().join(", and ")))
+            .asking(Question::UnusableAddresses(open))
+    }
+
+    /// Returns a sentence for each server for which the plan is refused.
+    pub(super) fn faults(&self) -> Vec<String> {
+        self.refused().filter_map(|it| self.fault(it)).collect()
     }
 
     /// Returns a warning for each address that cannot work as things are, whether it is confirmed or not.

@@ -3,7 +3,9 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use cluster_recovery::{Action, AppliedMap, Choices, Circumstances, Member, Plan, Step, Verdict};
+use cluster_recovery::{
+    Action, AppliedMap, Choices, Circumstances, Member, Plan, Question, Refusal, Step, Verdict,
+};
 use serfsnap_files::failure::{CODE, Failure};
 use serfsnap_files::lists::address_map::{Map, moves};
 use serfsnap_files::output::time::now;
@@ -72,14 +74,14 @@ pub struct Case {
 }
 
 /// The result of comparing the addresses of a plan with those of the machines.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(PartialEq, Eq)]
 pub(super) enum Addresses {
     /// Each machine has its address, or the plan is refused for another reason.
     Settled,
     /// The verdict holds only if the machines have addresses that they were not seen to have.
     Unchecked,
-    /// The plan is refused because of an address.
-    Refused,
+    /// The plan is refused because of these faults, one for each server.
+    Refused(Vec<String>),
 }
 
 impl Options {
@@ -211,22 +213,24 @@ impl Options {
         let is_begun = begun.is_some();
         let (mut plan, omitted_moves) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
         if let Some(journal) = unfinished.filter(|_| !is_begun) {
-            plan.withdraw(about_interruption(given, journal));
+            plan.withdraw(Refusal::new(about_interruption(given, journal)));
         } else if given.iter().all(|given| given.facts.is_current())
             // Other facts already have a refusal, which no change of the arguments would end.
             && let Err(why) = argument_checks::check(given, lists, mapping, now, &mut plan)
         {
-            plan.withdraw(why);
+            plan.withdraw(Refusal::new(why));
         }
         if unfinished.is_none() && !is_begun {
             old_facts::check(given, continues, &mut plan);
         }
         // An interrupted recovery accepts no other map, so it must be able to end.
-        if unfinished.is_none()
-            && plan.refusal.is_none()
-            && let Some(why) = AddressCheck::new(given, mapping, &plan).refusal()
-        {
-            plan.withdraw(why);
+        if unfinished.is_none() && plan.refusal.is_none() {
+            let check = AddressCheck::new(given, mapping, &plan);
+            if check.refused().next().is_some() {
+                let flags = Flags { options: self.clone(), mapping: mapping.clone() };
+                let refusal = check.refusal(&address_answers::reopen(&check, &flags).1);
+                plan.withdraw(refusal);
+            }
         }
         (plan, omitted_moves, is_begun)
     }
@@ -234,12 +238,12 @@ impl Options {
     /// Returns `doctor` with a blank for each move that the plan asks for.
     fn fill_in(&self, plan: &Plan, paths: &[OsString]) -> Option<Command> {
         let mut options = self.clone();
-        for (_, old) in &plan.open_moves {
+        for (_, old) in open_moves(plan) {
             let blank = Map::new(old, BLANK).ok()?;
             options.map.retain(|(_, map)| map.old() != blank.old());
             options.map.push((format!("{old}={BLANK}"), blank));
         }
-        (!plan.open_moves.is_empty()).then(|| options.command(DOCTOR, paths))
+        (!open_moves(plan).is_empty()).then(|| options.command(DOCTOR, paths))
     }
 
     /// Returns the command that carries out the plan. It needs the real directories in place of an archive.
@@ -338,14 +342,24 @@ impl NamedAgent {
     }
 }
 
-/// Adds to a plan which addresses were not checked, or which ones the operator must fill in.
+/// Returns the servers whose addresses the operator must fill in, each with the OLD of its move.
+pub(super) fn open_moves(plan: &Plan) -> &[(usize, String)] {
+    match plan.question() {
+        Some(Question::Addresses(open) | Question::UnusableAddresses(open)) => open,
+        _ => &[],
+    }
+}
+
+/// Adds to a plan which addresses were not checked.
 ///
-/// Also returns the options to which the blanks for these addresses are added.
+/// Also returns the options to which the blanks for any open addresses are added.
 fn note_addresses(given: &[NamedAgent], flags: &Flags, plan: &mut Plan) -> (Addresses, Options) {
     if let Some(check) = AddressCheck::of_refusal(given, &flags.mapping, plan) {
-        let (kept, open) = address_answers::reopen(&check, flags);
-        plan.open_moves = open.iter().map(|it| (it.member.agent, it.key.clone())).collect();
-        return (Addresses::Refused, kept.unwrap_or_else(|_| flags.clone()).options);
+        let (kept, _) = address_answers::reopen(&check, flags);
+        return (
+            Addresses::Refused(check.faults()),
+            kept.unwrap_or_else(|_| flags.clone()).options,
+        );
     }
     let limit = AddressCheck::new(given, &flags.mapping, plan).limit();
     let limit = limit.filter(|_| plan.refusal.is_none());

@@ -6,7 +6,9 @@
 //! - A command that leads to no plan is not offered. The output has the last refusal in its place.
 //! - A command that leads to a plan only after more than three is replaced by those that it would offer.
 
-use cluster_recovery::{Fallback, GiveUp, MoveAnswer, Plan, Product, Restored, Side, Store, Turn};
+use cluster_recovery::{
+    Fallback, GiveUp, MoveAnswer, Plan, Product, Question, Restored, Side, Store, Turn,
+};
 use serfsnap_files::lists::address_map::Map;
 use serfsnap_files::output::escape::shown;
 use serfsnap_files::shell::Command;
@@ -114,11 +116,12 @@ impl Search<'_> {
                     offers.push(offer(Ok((self.command)(&next.options, false)), commands + 1));
                 }
                 // That output has a command in which the operator fills in the addresses.
-                None if AddressCheck::of_refusal(self.given, &next.mapping, &after).is_some() => {
+                None if matches!(refusal.question, Some(Question::UnusableAddresses(_))) => {
                     offers.push(offer(Ok((self.command)(&next.options, false)), 2));
                 }
-                None if later.is_empty() => offers.push(offer(Err(refusal.clone()), 0)),
-                _ => offers.extend(later.into_iter().map(|later| later.after(&condition, refusal))),
+                None if later.is_empty() => offers.push(offer(Err(refusal.text.clone()), 0)),
+                _ => offers
+                    .extend(later.into_iter().map(|later| later.after(&condition, &refusal.text))),
             }
         }
         walk.path.pop();
@@ -152,19 +155,13 @@ impl Offer {
 
 /// Returns whether the output of a refusal has numbered steps or an undo in place of another `doctor`.
 fn has_steps_by_hand(plan: &Plan) -> bool {
-    !plan.kept_logs.is_empty() || restore(plan).is_some()
+    matches!(plan.question(), Some(Question::KeptLogs(_))) || restore(plan).is_some()
 }
 
 /// Returns the snapshot that must be restored by hand, if that is all that is left. Nomad's `raft/wal` needs that.
 pub(super) fn restore(plan: &Plan) -> Option<&Fallback> {
-    let is_settled = plan.sides.is_empty()
-        && plan.give_up.is_none()
-        && plan.unconfirmed_moves.is_empty()
-        && plan.open_moves.is_empty()
-        && plan.unconfirmed_losses.is_empty();
-    let is_nomad = plan.product != Some(Product::Consul);
-    let fallback = plan.fallback.as_ref().filter(|_| plan.refusal.is_some() && is_settled);
-    fallback.filter(|fallback| is_nomad && fallback.store != Store::Bolt)
+    let Question::BackTo { fallback, give_up: None } = plan.question()? else { return None };
+    (plan.product != Some(Product::Consul) && fallback.store != Store::Bolt).then_some(fallback)
 }
 
 /// Returns whether some servers must wait for a write.
@@ -193,52 +190,59 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
             is_open.then(|| answer(condition, plan.missing.is_empty(), &other_start)),
         );
     }
-    if has_steps_by_hand(plan) {
-        Vec::new()
-    } else if !plan.sides.is_empty() {
-        let choose = |side: &Side| {
-            let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
-            let names = listed(members.map(|member| member.title.as_str()));
-            let others = match listed(side.lost.iter().map(String::as_str)) {
-                words if words.is_empty() => "other servers".to_owned(),
-                words => words,
+    match plan.question().filter(|_| !has_steps_by_hand(plan)) {
+        Some(Question::Side(sides)) => {
+            let choose = |side: &Side| {
+                answer(&way_to_side(plan, side), false, &|options| {
+                    options.lose(&side.lost);
+                    options.back_to = side.back_to.or(options.back_to);
+                })
             };
+            sides.iter().map(choose).collect()
+        }
+        Some(Question::Moves(answers)) => {
+            let choose = |MoveAnswer { condition, moves, .. }: &MoveAnswer| Answer {
+                condition: shown(condition.as_bytes()),
+                flags: flags.clone().with_moves(moves),
+                is_last: false,
+            };
+            answers.iter().map(choose).collect()
+        }
+        Some(Question::Losses(words)) => {
             let condition =
-                format!("To keep the data of {names}, and lose the writes that only {others} had");
-            answer(&condition, false, &|options| {
-                options.lose(&side.lost);
-                options.back_to = side.back_to.or(options.back_to);
-            })
-        };
-        plan.sides.iter().map(choose).collect()
-    } else if !plan.move_answers.is_empty() {
-        let choose = |MoveAnswer { condition, moves, .. }: &MoveAnswer| Answer {
-            condition: shown(condition.as_bytes()),
-            flags: flags.clone().with_moves(moves),
-            is_last: false,
-        };
-        plan.move_answers.iter().map(choose).collect()
-    } else if !plan.unconfirmed_losses.is_empty() {
-        let condition =
-            "Only if that data is gone for good; a server that is just down is not lost";
-        vec![answer(condition, false, &|options| options.lose(&plan.unconfirmed_losses))]
-    } else if plan.needs_other_start && flags.options.any_order {
-        vec![answer("To get a start order", false, &other_start)]
-    } else if plan.needs_other_start {
-        vec![answer("To let `recover` set the older logs aside", false, &other_start)]
-    } else {
-        let go_back = |fallback: &Fallback| {
+                "Only if that data is gone for good; a server that is just down is not lost";
+            vec![answer(condition, false, &|options| options.lose(words))]
+        }
+        Some(Question::OtherStart) if flags.options.any_order => {
+            vec![answer("To get a start order", false, &other_start)]
+        }
+        Some(Question::OtherStart) => {
+            vec![answer("To let `recover` set the older logs aside", false, &other_start)]
+        }
+        Some(Question::BackTo { fallback, give_up }) => {
+            let keep_new = give_up.iter().map(|GiveUp { condition, index, .. }| {
+                let condition = shown(condition.as_bytes());
+                answer(&condition, false, &|options| options.give_up_snapshot = Some(*index))
+            });
             // Beside intact logs, the operator should first see the plan.
-            answer(&way_back(fallback), plan.give_up.is_none(), &|options| {
+            let go_back = answer(&way_back(fallback), give_up.is_none(), &|options| {
                 options.back_to = Some(fallback.at.index);
-            })
-        };
-        let give_up = |GiveUp { condition, index, .. }: &GiveUp| {
-            let condition = shown(condition.as_bytes());
-            answer(&condition, false, &|options| options.give_up_snapshot = Some(*index))
-        };
-        plan.give_up.iter().map(give_up).chain(plan.fallback.iter().map(go_back)).collect()
+            });
+            keep_new.chain([go_back]).collect()
+        }
+        _ => Vec::new(),
     }
+}
+
+/// Returns the title of the choice of a side.
+fn way_to_side(plan: &Plan, side: &Side) -> String {
+    let members = plan.agents.iter().filter(|member| side.keep.contains(&member.agent));
+    let names = listed(members.map(|member| member.title.as_str()));
+    let others = match listed(side.lost.iter().map(String::as_str)) {
+        words if words.is_empty() => "other servers".to_owned(),
+        words => words,
+    };
+    format!("To keep the data of {names}, and lose the writes that only {others} had")
 }
 
 impl Flags {

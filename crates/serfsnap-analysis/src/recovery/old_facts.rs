@@ -5,7 +5,7 @@
 //!
 //! The clocks of two machines can differ, so the age of facts proves nothing. The journal keeps the facts themselves.
 
-use cluster_recovery::{Facts, Plan};
+use cluster_recovery::{Facts, Plan, Refusal};
 use serde::{Deserialize, Serialize};
 use serfsnap_files::output::escape::listed;
 
@@ -56,7 +56,8 @@ pub(super) fn check(given: &[NamedAgent], is_for_recover: bool, plan: &mut Plan)
         return;
     }
     let again = "run `serfsnap facts` again on every machine, and copy all files here";
-    plan.withdraw(format!("{fault}; {}", if own.journal.is_some() { ADVICE } else { again }));
+    let advice = if own.journal.is_some() { ADVICE } else { again };
+    plan.withdraw(Refusal::new(format!("{fault}; {advice}")));
     // The recovery may have cured them.
     plan.causes.clear();
     plan.warnings.clear();

@@ -4,12 +4,14 @@ use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::path::PathBuf;
 
-use cluster_recovery::{Action, Fallback, Kind, Member, Product, Restored, Step, Turn, Verdict};
+use cluster_recovery::{
+    Action, Fallback, Kind, Member, Product, Question, Restored, Step, Turn, Verdict,
+};
 use serfsnap_files::output::escape::{count, shown, shown_path};
 use serfsnap_files::shell::{Command, Sentence};
 
-use super::address_check::AddressWarning;
-use super::case::{Addresses, BLANK, Case};
+use super::address_check::{self, AddressWarning};
+use super::case::{Addresses, BLANK, Case, open_moves};
 use super::offers::{self, Offer};
 use super::outside;
 use super::undo_record::undo_command;
@@ -117,17 +119,18 @@ fn verdict(case: &Case) -> String {
 
 /// Says why there is no plan. Like all sections, this one may have no lines.
 pub fn refusal(case: &Case) -> Section {
-    let lines = case.plan.refusal.iter().flat_map(|why| in_two_lines(why));
-    // A refusal for addresses has a clause for each server.
-    let clauses = if case.addresses == Addresses::Refused { usize::MAX } else { 1 };
-    let lines = lines.flat_map(|line| line.splitn(clauses, ", and "));
-    section("Why", lines.map(|line| shown(line.as_bytes())))
+    let lines: Vec<_> = if let Addresses::Refused(faults) = &case.addresses {
+        faults.iter().map(String::as_str).chain([address_check::WAY_ON]).collect()
+    } else {
+        case.plan.refusal.iter().flat_map(|refusal| in_two_lines(&refusal.text)).collect()
+    };
+    section("Why", lines.iter().map(|line| shown(line.as_bytes())))
 }
 
 /// Names the servers whose addresses may not work. It belongs directly below the table of the servers.
 pub fn address_warnings(case: &Case) -> Section {
     // A refusal for these addresses names them itself.
-    let is_news = case.addresses != Addresses::Refused;
+    let is_news = !matches!(case.addresses, Addresses::Refused(_));
     let lines = AddressWarning::lines(&case.address_warnings).into_iter().filter(|_| is_news);
     section(
         "Warning: check these addresses before any server starts",
@@ -209,8 +212,8 @@ pub fn ways_on(case: &Case) -> Vec<Section> {
     if plan.refusal.is_none() {
         return Vec::new();
     }
-    if !plan.kept_logs.is_empty() {
-        return plan.kept_logs.iter().map(|agent| way_to_kept_log(case, *agent)).collect();
+    if let Some(Question::KeptLogs(agents)) = plan.question() {
+        return agents.iter().map(|agent| way_to_kept_log(case, *agent)).collect();
     }
     let offers = case.offers.iter().map(|offer| section(&offer.condition, offer_lines(offer)));
     let by_hand = offers::restore(plan).map(|fallback| restore(case, fallback));
@@ -228,7 +231,7 @@ fn fill_in(case: &Case) -> Section {
         };
         Some(Line::from(format!("{}: {}", case.label(member), shown(text.as_bytes()))))
     };
-    let lines = case.plan.open_moves.iter().filter_map(server);
+    let lines = open_moves(&case.plan).iter().filter_map(server);
     let title = format!("Fill in each {BLANK}: the IP address at which that server will start");
     section(&title, lines.chain(case.fill_in.clone().map(Line::from)))
 }

@@ -40,7 +40,7 @@ impl Record {
     ) -> Result<Self, Failure> {
         let facts = &case.given[agent].facts;
         // Without these choices, an empty log only takes the place of one that the cluster does not need.
-        let needs_old_logs = case.plan.is_any_order || case.plan.fallback.is_some();
+        let needs_old_logs = case.plan.is_any_order || case.plan.salvaged.is_some();
         let keeps_logs = case.plan.changes_snapshots
             || case.plan.steps.iter().any(|step| {
                 matches!(step.action, Action::WritePeers { .. })

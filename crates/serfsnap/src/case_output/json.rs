@@ -4,8 +4,8 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use cluster_recovery::{
-    Action, Cause, Member, Missing, Outside, Position, Product, Restored, Role, Side, Step, Turn,
-    Verdict,
+    Action, Cause, Fallback, Member, Missing, Outside, Position, Product, Question, Restored, Role,
+    Side, Step, Turn, Verdict,
 };
 use serde::Serialize;
 use serfsnap_analysis::recovery::case::Case;
@@ -109,6 +109,31 @@ struct AgentRow<'a> {
     raft_address: Option<&'a str>,
 }
 
+/// The answers to a question that have fields of their own. The field `offers` has all as commands.
+#[derive(Default)]
+struct Answers<'a> {
+    sides: &'a [Side],
+    fallback: Option<&'a Fallback>,
+    /// Those of the first answer.
+    moves: &'a [(String, String)],
+    kept_logs: &'a [usize],
+}
+
+impl<'a> Answers<'a> {
+    fn to(question: Option<&'a Question>) -> Self {
+        let none = Self::default();
+        match question {
+            Some(Question::Side(sides)) => Self { sides, ..none },
+            Some(Question::BackTo { fallback, .. }) => Self { fallback: Some(fallback), ..none },
+            Some(Question::Moves(answers)) => {
+                Self { moves: answers.first().map_or(&[], |first| &first.moves), ..none }
+            }
+            Some(Question::KeptLogs(kept_logs)) => Self { kept_logs, ..none },
+            _ => none,
+        }
+    }
+}
+
 /// Prints one line. `undo` has the folders with the old files, if the plan was carried out.
 pub(crate) fn print<'a>(
     out: &mut impl Write,
@@ -116,6 +141,7 @@ pub(crate) fn print<'a>(
     undo: Option<&[PathBuf]>,
 ) -> io::Result<()> {
     let plan = &case.plan;
+    let answers = Answers::to(plan.question());
     let turn = |turn: Turn| {
         let members =
             plan.agents.iter().filter(|member| member.turn == turn && plan.refusal.is_none());
@@ -136,20 +162,20 @@ pub(crate) fn print<'a>(
         lost: &side.lost,
         back_to: side.back_to,
     };
-    let fallback = plan.fallback.as_ref().map(|fallback| FallbackRow {
+    let fallback = answers.fallback.or(plan.salvaged.as_ref()).map(|fallback| FallbackRow {
         agent: &case.given[fallback.agent].label,
         snapshot: case.path(fallback.agent, &fallback.folder),
         at: fallback.at,
         time: fallback.time.map(time_text),
     });
-    let kept = plan.kept_logs.iter().filter_map(|agent| case.kept_folder(*agent));
+    let kept = answers.kept_logs.iter().filter_map(|agent| case.kept_folder(*agent));
     let folders = undo.into_iter().flatten().cloned().chain(kept);
     let row = Row {
         verdict: plan.verdict(),
         text: headline(case),
         product: plan.product,
         plan: &plan.id,
-        refusal: plan.refusal.as_deref(),
+        refusal: plan.refusal.as_ref().map(|refusal| refusal.text.as_str()),
         causes: &plan.causes,
         steps: plan.steps.iter().map(|step| step_row(case, step, undo.is_some())).collect(),
         start: Start {
@@ -167,9 +193,9 @@ pub(crate) fn print<'a>(
         restored: plan.restored,
         agents: plan.agents.iter().map(agent).collect(),
         missing: &plan.missing,
-        sides: plan.sides.iter().map(side).collect(),
+        sides: answers.sides.iter().map(side).collect(),
         fallback,
-        moves: plan.unconfirmed_moves.iter().map(|(old, new)| format!("{old}={new}")).collect(),
+        moves: answers.moves.iter().map(|(old, new)| format!("{old}={new}")).collect(),
         offers: case.offers.iter().map(offer_row).collect(),
         fill_in: case.fill_in.as_ref(),
         outside: &plan.outside,

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::super::draft::Draft;
-use super::super::lists;
+use super::super::{Refusal, lists};
 use super::traces::{Place, Traces};
 use crate::facts::{Node, at_host_of, host_of};
 use crate::log::Server;
@@ -74,7 +74,7 @@ impl<'t> Moves<'t> {
     }
 
     /// Returns the addresses of an agent after the moves, if one of them applies. A host takes all its ports along.
-    pub(super) fn place(&self, draft: &Draft<'_>, at: usize) -> Result<Option<Place>, String> {
+    pub(super) fn place(&self, draft: &Draft<'_>, at: usize) -> Result<Option<Place>, Refusal> {
         let (traces, place) = (&self.traces[at], self.by_address(draft, at));
         // An entry for an address that agrees may also have a new gossip port.
         let differs =
@@ -85,7 +85,7 @@ impl<'t> Moves<'t> {
         }
     }
 
-    fn by_address(&self, draft: &Draft<'_>, at: usize) -> Result<Option<Place>, String> {
+    fn by_address(&self, draft: &Draft<'_>, at: usize) -> Result<Option<Place>, Refusal> {
         let traces = &self.traces[at];
         let Traces { listed, recorded, configured } = traces;
         let moved = |address: &Option<String>| {
@@ -124,10 +124,10 @@ impl<'t> Moves<'t> {
         if let Place { rpc: Some(rpc), gossip: Some(gossip) } = &new
             && host_of(rpc) != host_of(gossip)
         {
-            return Err(format!(
+            return Err(Refusal::new(format!(
                 "--map puts {} at {rpc} and at {gossip}, but Raft and gossip share one host; correct it",
                 draft.title(at)
-            ));
+            )));
         }
         refuse_second_move(draft, at, configured, &new)?;
         Ok((new != Place::default()).then(|| traces.completed(new)))
@@ -229,19 +229,19 @@ fn refuse_second_move(
     at: usize,
     configured: &Place,
     new: &Place,
-) -> Result<(), String> {
+) -> Result<(), Refusal> {
     let Some(own) = &draft.agents[at].facts.gossip.owner else { return Ok(()) };
     let is_open =
         |next: &&String| **next != own.address && configured.gossip.as_ref() != Some(next);
     let Some(next) = new.gossip.as_ref().filter(is_open) else { return Ok(()) };
     let leads_here = |old: &String| (draft.circumstances.moved)(old).as_ref() == Some(&own.address);
     former_addresses(draft, at, own).into_iter().find(leads_here).map_or(Ok(()), |old| {
-        Err(format!(
+        Err(Refusal::new(format!(
             "{} has already moved from {old} to {}, and this map would move it on to {next}; leave out --map, or, if \
              it has moved again, add --config, or name only the new moves, and each new host as --map NODEID=ADDRESS",
             draft.title(at),
             own.address
-        ))
+        )))
     })
 }
 

@@ -3,22 +3,22 @@
 //! If the files show two possible places, each gets an answer with its moves. Otherwise only the operator can name them.
 
 use super::super::draft::{Draft, listed};
-use super::super::{Kind, MoveAnswer};
+use super::super::{Kind, MoveAnswer, Question, Refusal};
 use super::traces::Traces;
 use crate::facts::{at_host_of, host_of};
 
 /// Returns the refusal for the servers with these titles, whose snapshots leave open where they last ran.
-pub(super) fn about_owners(draft: &mut Draft<'_>, titles: &[String]) -> String {
-    for_whole_map(draft);
-    format!(
+pub(super) fn about_owners(draft: &Draft<'_>, titles: &[String]) -> Refusal {
+    let text = format!(
         "the gossip snapshots do not show under which name and address {} last ran, as after a start with a new name at \
          a new address; give every server a --map from its address in Raft to the address at which it will start",
         listed(titles)
-    )
+    );
+    for_whole_map(draft, text)
 }
 
-/// Asks for a move of every server that Raft knows.
-pub(super) fn for_whole_map(draft: &mut Draft<'_>) {
+/// Returns a refusal that asks for a move of every server that Raft knows.
+pub(super) fn for_whole_map(draft: &Draft<'_>, text: String) -> Refusal {
     let hosts: Vec<_> =
         (0..draft.agents.len()).filter_map(|at| Some((at, raft_host(draft, at)?))).collect();
     // Beside a configured address, a map names the addresses in Raft only if an owner is in doubt.
@@ -34,8 +34,9 @@ pub(super) fn for_whole_map(draft: &mut Draft<'_>) {
             agent.id.as_deref().filter(|_| needs_ids || is_shared).unwrap_or(host).to_owned(),
         )
     };
-    draft.plan.open_moves = hosts.iter().map(old).collect();
-    draft.plan.open_moves.sort_unstable();
+    let mut open: Vec<_> = hosts.iter().map(old).collect();
+    open.sort_unstable();
+    Refusal { question: (!open.is_empty()).then_some(Question::Addresses(open)), text }
 }
 
 /// Returns the refusal for these agents, whose configurations contradict their last runs.
@@ -44,7 +45,7 @@ pub(super) fn about_configurations(
     traces: &[Traces],
     agents: &[usize],
     is_tangled: bool,
-) -> String {
+) -> Refusal {
     let (mut moves, mut configured, mut last) = (Vec::new(), Vec::new(), Vec::new());
     for &at in agents {
         let differences = traces[at].configured.differences(&traces[at].recorded);
@@ -68,8 +69,7 @@ pub(super) fn about_configurations(
             }
         }
     }
-    draft.plan.unconfirmed_moves.clone_from(&moves);
-    draft.plan.move_answers.push(answer(draft, "If they start as configured", &configured, moves));
+    let mut answers = vec![answer(draft, "If they start as configured", &configured, moves)];
     // A plan refuses a configuration whose address neither Raft nor the map has.
     let may_stay = |at: &usize| {
         let Traces { recorded, configured, .. } = &traces[*at];
@@ -79,12 +79,7 @@ pub(super) fn about_configurations(
     };
     if agents.iter().all(may_stay) {
         let stay = as_moves(draft, &last, is_tangled);
-        draft.plan.move_answers.push(answer(
-            draft,
-            "If they stay where they last ran",
-            &last,
-            stay,
-        ));
+        answers.push(answer(draft, "If they stay where they last ran", &last, stay));
     }
     // Among exchanged addresses, OLD=OLD for one server is NEW=NEW for another.
     let advice = if is_tangled {
@@ -92,13 +87,14 @@ pub(super) fn about_configurations(
     } else {
         "confirm a move with --map OLD=NEW, or that there was none with --map OLD=OLD"
     };
-    format!(
+    let text = format!(
         "a configuration has a different address than the last run, and a flag may override it; {advice}"
-    )
+    );
+    Refusal::new(text).asking(Question::Moves(answers))
 }
 
 /// Refuses a `peers.json` with an address that only a gossip snapshot suggests. That run may have been a mistake.
-pub(in crate::plan) fn require_confirmed(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(in crate::plan) fn require_confirmed(draft: &Draft<'_>) -> Result<(), Refusal> {
     let (mut moves, mut last) = (Vec::new(), Vec::new());
     for (at, agent) in draft.agents.iter().enumerate().filter(|(_, agent)| agent.is_rpc_inferred) {
         let Some((old, new)) = raft_host(draft, at).zip(agent.rpc.as_deref().map(host_of)) else {
@@ -119,12 +115,11 @@ pub(in crate::plan) fn require_confirmed(draft: &mut Draft<'_>) -> Result<(), St
             old.clone_from(new);
         }
     }
-    draft.plan.unconfirmed_moves.clone_from(&moves);
-    draft.plan.move_answers.push(answer(draft, "If they stay where they last ran", &last, moves));
-    draft.plan.move_answers.extend(way_back(draft));
-    Err("servers last ran at different addresses than Raft has for them, and the plan would write those into Raft; \
-         confirm the moves with --map or --config"
-        .into())
+    let mut answers = vec![answer(draft, "If they stay where they last ran", &last, moves)];
+    answers.extend(way_back(draft));
+    let text = "servers last ran at different addresses than Raft has for them, and the plan would write those into \
+                Raft; confirm the moves with --map or --config";
+    Err(Refusal::new(text).asking(Question::Moves(answers)))
 }
 
 /// Names the way back to the addresses in Raft, if a plan leaves servers at others without a question.

@@ -1,7 +1,7 @@
 //! Reads the addresses that the files of an agent have for it.
 
 use super::super::draft::Draft;
-use super::super::{lists, twins};
+use super::super::{Refusal, copies, lists};
 use crate::facts::{PeersFile, at_host_of, host_of};
 
 /// What the files of an agent say about its addresses.
@@ -22,7 +22,7 @@ pub(super) struct Place {
 
 impl Traces {
     /// Reads the traces of an agent, and gives it the name that they have unless it has one.
-    pub(super) fn of(draft: &mut Draft<'_>, at: usize) -> Result<Self, String> {
+    pub(super) fn of(draft: &mut Draft<'_>, at: usize) -> Result<Self, Refusal> {
         let listed =
             draft.in_raft(at).map(|listed| lists::with_rpc_port(draft, at, listed)).transpose()?;
         let recorded = recorded(draft, at, listed.as_deref(), planned(draft, at));
@@ -70,9 +70,8 @@ pub(super) fn planned<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {
 fn recorded(draft: &mut Draft<'_>, at: usize, old: Option<&str>, planned: Option<&str>) -> Place {
     let owner = draft.agents[at].facts.gossip.owner.as_ref();
     // A compacted snapshot does not show its owner, but Raft does.
-    let own = owner
-        .filter(|_| !twins::is_unused_copy(draft, at))
-        .or_else(|| draft.node_of(old?, Some(at)));
+    let own =
+        owner.filter(|_| !copies::is_unused(draft, at)).or_else(|| draft.node_of(old?, Some(at)));
     let agent = &mut draft.agents[at];
     agent.name = agent.name.take().or_else(|| own.map(|own| own.name.clone()));
     let gossip = own.map(|own| at_host_of(&own.address, planned.unwrap_or(&own.address)));

@@ -4,11 +4,12 @@
 //! the leader there, and replace the data of that cluster. Only the node names in the gossip snapshots show where a log
 //! belongs, so no refusal here advises to move a snapshot away.
 
+use super::super::Refusal;
 use super::super::draft::{Agent, Draft};
 use crate::facts::{Node, Product, Raft, host_of, without_suffix};
 
 /// Refuses if the agents would start in different datacenters or regions, or a server in another one than its data.
-pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     compare(draft)?;
     if draft.product == Product::Nomad {
         (0..draft.agents.len()).for_each(|at| restore_region(draft, at));
@@ -16,7 +17,7 @@ pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), String> {
     Ok(())
 }
 
-fn compare(draft: &Draft<'_>) -> Result<(), String> {
+fn compare(draft: &Draft<'_>) -> Result<(), Refusal> {
     let (product, word) = (draft.product, setting(draft.product));
     let mut first: Option<(&str, &str)> = None;
     for (at, agent) in draft.agents.iter().enumerate() {
@@ -27,15 +28,15 @@ fn compare(draft: &Draft<'_>) -> Result<(), String> {
             && agent.facts.raft != Raft::Empty
             && !name.strip_suffix(configured).is_some_and(|rest| rest.ends_with('.'))
         {
-            return Err(about_move(agent, product, configured, name));
+            return Err(Refusal::new(about_move(agent, product, configured, name)));
         }
         let Some(own) = configured.or_else(|| suffix(stored?)) else { continue };
         let (other, theirs) = *first.get_or_insert((title, own));
         if !may_be_equal(own, theirs) {
-            return Err(format!(
+            return Err(Refusal::new(format!(
                 "{other} is in the {word} {theirs}, but {title} in {own}; correct the configuration and add --config, \
                  or judge each {word} alone"
-            ));
+            )));
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Checks that an agent can open and write its files, although their content may be intact.
 
 use super::super::draft::{Agent, Draft};
-use super::super::{Action, Kind, headers, history};
+use super::super::{Action, Kind, Refusal, headers, history};
 use crate::details::{ClientState, Oversized};
 use crate::facts::{Product, Raft};
 use crate::log::Store;
@@ -19,19 +19,19 @@ pub(super) fn report(draft: &mut Draft<'_>) {
 }
 
 /// Refuses servers that would not open their logs, and plans a new log for those that could not add to theirs.
-pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     for agent in draft.agents.iter().filter(|agent| agent.facts.is_server) {
         backend(agent, draft.product)?;
         // A recovery may have to copy the file, which would fill the disk.
         if let Some(found) =
             agent.facts.details.raft.oversized.as_ref().filter(|it| is_unmappable(it))
         {
-            return Err(format!(
+            return Err(Refusal::new(format!(
                 "{} of {} is too large to open or copy; {}; then run this again",
                 found.file,
                 agent.title(),
                 how_to_cut(found)
-            ));
+            )));
         }
     }
     renew_closed_logs(draft)
@@ -137,14 +137,16 @@ fn wal_warnings(draft: &mut Draft<'_>, at: usize) {
 ///
 /// With `boltdb`, which is Nomad's default, it ignores `raft/wal` and begins an empty log. With `wal`, Consul still uses
 /// an existing `raft.db`, but Nomad exits.
-fn backend(agent: &Agent<'_>, product: Product) -> Result<(), String> {
+fn backend(agent: &Agent<'_>, product: Product) -> Result<(), Refusal> {
     let Some(config) = agent.config() else { return Ok(()) };
     let (title, facts) = (agent.title(), agent.facts);
     if config.details.outside_keyring.is_some()
         && !facts.is_server_folder
         && facts.raft == Raft::Empty
     {
-        return Err(format!("{title} keeps its Raft data in server.data_dir; name that directory"));
+        return Err(Refusal::new(format!(
+            "{title} keeps its Raft data in server.data_dir; name that directory"
+        )));
     }
     let is_nomad = product == Product::Nomad;
     let (named, found) = match (config.details.store, facts.log().map(|log| log.store)) {
@@ -155,15 +157,15 @@ fn backend(agent: &Agent<'_>, product: Product) -> Result<(), String> {
         (Some(Store::Wal), Some(Store::Bolt)) if is_nomad => ("wal", "raft/raft.db"),
         _ => return Ok(()),
     };
-    Err(format!(
+    Err(Refusal::new(format!(
         "{title} has its log in {found}, but its raft_logstore.backend is {named}; correct the configuration"
-    ))
+    )))
 }
 
 /// Sets aside each log to which raft-wal would refuse to append, if another server has all its entries.
 ///
 /// Otherwise the entries must stay. An agent that applies a `peers.json` puts them into a snapshot and begins a new log.
-fn renew_closed_logs(draft: &mut Draft<'_>) -> Result<(), String> {
+fn renew_closed_logs(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let (mut closed, mut usable) = (Vec::new(), Vec::new());
     for (at, log) in draft.logs() {
         let Some(why) = why_closed(&draft.agents[at]) else {
@@ -185,12 +187,12 @@ fn renew_closed_logs(draft: &mut Draft<'_>) -> Result<(), String> {
     if usable.iter().all(|other| other.last < log.last) {
         headers::require_consent(draft)?;
         let title = draft.title(newest);
-        return Err(format!(
+        return Err(Refusal::new(format!(
             "{title} needs a new log, but no other log here has its entry {}; add any other server, and if none has \
              that entry, move raft away on all others, give {title} a raft/peers.json that lists only itself, with \
              which it keeps its entries in a snapshot, and start the others after a write has succeeded",
             log.last.index
-        ));
+        )));
     }
     for (at, _) in closed {
         draft.discard_log(at);

@@ -4,6 +4,7 @@ use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::{Ballot, Configuration, Emptied, Facts, Raft, Store, Verdict};
 
 use super::{ALL, Outage, at, cluster, config, damage, ending, log, node, only_snapshot, servers};
+use crate::asked::Asked;
 
 fn any_order(size: usize) -> Outage {
     cluster(Consul, size).any_order(true)
@@ -73,7 +74,7 @@ fn every_server_of_any_list_is_given_or_named() {
     for change in [&removed as &dyn Fn(&mut Facts), &non_voter] {
         let three = any_order(4).without(&[4]).with(ALL, change);
         three.check("!s4 at 10.0.1.4:8300 could return");
-        assert_eq!(three.plan().unconfirmed_losses, ["s4"]);
+        assert_eq!(three.plan().losses(), ["s4"]);
         three.clone().lost(&["s4"]).check("");
         three.lost(&["s4"]).check_warning("s4 at 10.0.1.4:8300 must stay off");
     }
@@ -155,7 +156,10 @@ fn kept_logs_come_before_a_snapshot_and_a_new_cluster() {
     let with_snapshot = base.clone().with(&[3], only_snapshot(40));
     for outage in [base.clone().without(&[3]), base.with(&[3], damage), with_snapshot.back_to(40)] {
         outage.check("!has kept the old log of s1 up to entry 50 and s2 up to entry 55");
-        assert_eq!((outage.plan().kept_logs, outage.plan().fallback), (vec![0, 1], None));
+        assert_eq!(
+            outage.plan().question(),
+            Some(&cluster_recovery::Question::KeptLogs(vec![0, 1]))
+        );
     }
 }
 

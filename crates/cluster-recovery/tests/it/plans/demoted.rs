@@ -12,7 +12,7 @@ fn demoted(product: Product, numbers: &[usize]) -> Outage {
 fn the_refusal_names_the_setting_before_lost() {
     for (product, setting) in [(Consul, "`server = true`"), (Nomad, "{ enabled = true }`")] {
         for any_order in [false, true] {
-            let refusal = demoted(product, &[2, 3]).any_order(any_order).plan().refusal;
+            let refusal = demoted(product, &[2, 3]).any_order(any_order).plan().why();
             let refusal = refusal.unwrap();
             assert!(refusal.starts_with("the configuration of s2 and s3 is that of a client"));
             assert!(refusal.find(setting).unwrap() < refusal.find("--lost").unwrap(), "{refusal}");

@@ -4,6 +4,7 @@ use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::{Facts, LostHeader, Restored, Store};
 
 use super::{ALL, at, cluster, ending};
+use crate::asked::Asked;
 
 const ASKS: &str = "!to lose all writes after entry 50, use --back-to 50";
 
@@ -26,7 +27,7 @@ fn a_write_that_only_a_damaged_header_has_is_given_up_only_with_consent() {
         {
             outage.check(ASKS);
             outage.clone().any_order(true).check(ASKS);
-            assert_eq!(outage.plan().fallback.unwrap().at, at(2, 50));
+            assert_eq!(outage.plan().fallback().unwrap().at, at(2, 50));
             let agreed = outage.back_to(50);
             agreed.check(steps);
             agreed.check_warning("all writes after entry 50 are lost");
@@ -67,6 +68,6 @@ fn a_damaged_list_of_segments_comes_before_the_steps_for_its_sealed_tail() {
         facts.details.raft.wal.is_tail_sealed = true;
     });
     outage.check(ASKS);
-    assert_eq!(outage.plan().fallback.unwrap().folder, "raft/wal/wal-meta.db");
+    assert_eq!(outage.plan().fallback().unwrap().folder, "raft/wal/wal-meta.db");
     outage.back_to(50).check("!needs a new log");
 }

@@ -62,7 +62,7 @@ fn servers_that_get_their_old_addresses_back_are_offered_that_map() {
         config(facts).rpc_address = Some(servers(&[own]).remove(0).address);
     });
     let own = |host: &str| (host.to_owned(), host.to_owned());
-    assert_eq!(back.plan().unconfirmed_moves, [own("10.0.1.1"), own("10.0.1.2")]);
+    assert_eq!(back.plan().moves(), [own("10.0.1.1"), own("10.0.1.2")]);
     back.check("!correct a configuration that a flag overrides");
     let confirmed = back.map(&[(1, 1), (2, 2)]);
     check_hosts(&confirmed, ALL);
@@ -87,11 +87,11 @@ fn servers_that_last_ran_at_one_address_are_named_by_their_addresses_in_raft() {
         taken.check("!Raft has s1 at 10.0.1.1, s2 at 10.0.1.2 and s3 at 10.0.1.3");
         check_hosts(&taken.clone().map(&[(1, 7), (2, 8), (3, 9)]), &[7, 8, 9]);
         check_hosts(&taken.clone().map(&[(1, 1), (2, 2), (3, 3)]), ALL);
-        assert_eq!(taken.plan().open_moves[1], (1, "10.0.1.2".into()));
+        assert_eq!(taken.plan().open_moves()[1], (1, "10.0.1.2".into()));
         let own = Some(node(hosts[1]).address);
         let configured =
             taken.clone().with(&[2], |facts| config(facts).gossip_address = own.clone());
-        assert_eq!(configured.plan().open_moves[1], (1, id(2)));
+        assert_eq!(configured.plan().open_moves()[1], (1, id(2)));
         // This entry could be meant for either server.
         taken.map(&[(1, 7)]).check("!would both be at");
     }

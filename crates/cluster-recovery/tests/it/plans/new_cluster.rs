@@ -91,8 +91,8 @@ fn advice_to_restore_into_a_new_cluster_names_the_keystore_of_nomad() {
     for product in [Consul, Nomad] {
         let plan = |fault: fn(&mut Facts)| cluster(product, 1).with(&[1], fault).plan();
         for (advice, cause) in [
-            (plan(damage).refusal.unwrap(), "no snapshot is intact"),
-            (plan(started_empty).refusal.unwrap(), "never had a leader"),
+            (plan(damage).why().unwrap(), "no snapshot is intact"),
+            (plan(started_empty).why().unwrap(), "never had a leader"),
         ] {
             assert!(advice.contains(cause), "{advice}");
             assert_eq!(advice.contains("server/keystore"), product == Nomad, "{advice}");

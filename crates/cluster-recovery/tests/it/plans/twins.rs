@@ -5,6 +5,7 @@ use cluster_recovery::Product::Consul;
 
 use super::restored_ran::{shortened, written};
 use super::{Outage, at, cluster, config, ending, id, node, with_term};
+use crate::asked::Asked;
 
 const FORKED: &str = "!each may have writes that no other log has";
 
@@ -54,7 +55,7 @@ fn the_operator_chooses_between_twins_that_have_both_led() {
 fn a_clone_with_the_newest_log_is_never_left_out() {
     let outage = cloned().with(&[2], as_clone).with(&[2], with_term(at(3, 51), vec![0, 0, 1]));
     outage.check("!only the log of s2 has all their writes");
-    assert!(!outage.plan().refusal.unwrap().contains("leave"));
+    assert!(!outage.plan().why().unwrap().contains("leave"));
     assert_eq!(emptied(&outage.lost(&["s1"])), [1]);
 }
 
@@ -86,7 +87,7 @@ fn a_twin_whose_files_do_not_show_its_name_needs_its_configuration_first() {
         .with(&[2], with_term(at(3, 51), vec![0, 0, 1]))
         .with(&[2], as_clone)
         .with(&[2], |facts| facts.config = None);
-    assert!(!forked.plan().refusal.unwrap().contains("--config"));
+    assert!(!forked.plan().why().unwrap().contains("--config"));
     forked.with(&[2], |facts| facts.gossip.owner = None).check("!first give --config");
 }
 

@@ -4,6 +4,7 @@ use cluster_recovery::Product::Consul;
 use cluster_recovery::{Facts, Restored, Verdict};
 
 use super::{ALL, Outage, at, cluster, damage, ending, log, with_term};
+use crate::asked::Asked;
 
 /// s1 and s2 are restored to term 2. s3 has the entries of term 3, in which it has voted for this server.
 fn restored_before_vote(candidate: usize) -> Outage {
@@ -54,10 +55,7 @@ fn the_operator_is_asked_only_what_the_files_do_not_show() {
     let unseen = whole.without(&[3]);
     check(&unseen, Some(Restored::Ask));
     unseen.check_warning("s3 at 10.0.1.3:8300 may have newer writes");
-    assert_eq!(
-        (unseen.plan().verdict(), unseen.plan().unconfirmed_losses),
-        (Verdict::Serves, Vec::new())
-    );
+    assert_eq!((unseen.plan().verdict(), unseen.plan().losses()), (Verdict::Serves, Vec::new()));
 }
 
 #[test]
