@@ -4,7 +4,7 @@ use std::net::Ipv6Addr;
 
 use super::alignment::Positions;
 use super::title::{Kind, Title, is_wording};
-use super::{WANTED, is_address};
+use super::{Map, WANTED, is_address};
 use crate::output::escape::shown_start;
 
 const FEWER_CELLS: &str =
@@ -55,7 +55,10 @@ impl Columns {
             match kinds.iter().map(of).find(|found| !found.is_empty()).as_deref() {
                 None => Ok(None),
                 Some([at]) => Ok(Some(*at)),
-                Some(several) => Err(ambiguous(several.iter().map(|at| &titles[*at]))),
+                Some(_) => {
+                    let sided = titles.iter().zip(&meanings).filter(|(_, it)| it.side.is_some());
+                    Err(ambiguous(sided.map(|(title, _)| title)))
+                }
             }
         };
         let host = |side| find(Some(side), &[Kind::Address, Kind::Host, Kind::Other]);
@@ -91,9 +94,9 @@ impl Columns {
             // `old wan ip` goes with `new wan ip`, but `old ip` not with `new gateway ip`.
             || !new.qualifiers.is_subset(&old.qualifiers)
             || (self.is_titled && old.qualifiers != new.qualifiers)
-            // In `old host,new host,old gateway ip,new gateway ip`, either pair may be meant.
+            // In `old server,new server,old gateway ip,new gateway ip`, either pair may be meant.
             || (!new.qualifiers.is_empty()
-                && has(true, |title| title.has_hosts() && title.qualifiers.is_empty()))
+                && has(true, |title| title.kind != Kind::Port && title.qualifiers.is_empty()))
             || ports.any(|port| !port.qualifiers.is_subset(&new.qualifiers))
     }
 
@@ -161,6 +164,38 @@ impl Columns {
         })
     }
 
+    /// Refuses a row with a second pair of addresses, because titles are too weak to choose between two pairs.
+    ///
+    /// Beside titles such as `old ip` and `new ip`, a column such as `gateway` or `netmask` belongs to no pair.
+    pub(super) fn refuse_second_pair(&self, cells: &[String]) -> Result<(), String> {
+        let is_plain =
+            self.meanings.get(self.hosts[1]).is_none_or(|title| title.qualifiers.is_empty());
+        let is_rival = |at: &usize| {
+            let is_of_device = |title: &Title| title.side.is_none() && !title.qualifiers.is_empty();
+            let mut words = cells[*at].split([' ', ',', ';', '(', ')']);
+            if is_plain {
+                !self.meanings.get(*at).is_some_and(is_of_device) && words.any(is_address)
+            } else {
+                words.any(|word| is_address(word) || is_domain_name(word))
+            }
+        };
+        let others = (0..cells.len()).filter(|at| !self.hosts.contains(at));
+        let mut columns: Vec<_> = others.filter(is_rival).collect();
+        let side = |at: &usize| self.meanings.get(*at).and_then(|title| title.side);
+        // `new gateway` and `new netmask` are no old and new address.
+        let is_one_side = |wanted| columns.iter().all(|at| side(at) == Some(wanted));
+        if columns.len() < 2 || is_one_side(0) || is_one_side(1) {
+            return Ok(());
+        }
+        columns.extend(self.hosts);
+        columns.sort_unstable();
+        let title = |at: usize| match self.titles.get(at) {
+            Some(title) if !title.is_empty() => title.clone(),
+            _ => format!("column {}", at + 1),
+        };
+        Err(ambiguous(columns.into_iter().map(title).collect::<Vec<_>>().iter()))
+    }
+
     /// Returns the old and the new address of a row.
     pub(super) fn choose(&self, cells: &[String]) -> Result<[String; 2], String> {
         let [Some(old), Some(new)] = self.hosts.map(|at| cells.get(at)) else {
@@ -194,9 +229,15 @@ pub(super) fn ambiguous<'a>(titles: impl Iterator<Item = &'a String>) -> String 
         .map(|title| format!("`{}`", shown_start(title.as_bytes())))
         .collect();
     format!(
-        "the columns {} are ambiguous; call one `old` and one `new`, and rename the others",
+        "the columns {} are ambiguous; call those of the agents `old` and `new`, or for ports `old_port` and \
+         `new_port`, and remove the others",
         titles.join(", ")
     )
+}
+
+/// Returns whether a word is a host name with a domain, perhaps with a port.
+fn is_domain_name(word: &str) -> bool {
+    word.trim_end_matches('.').contains('.') && Map::new(word, word).is_ok()
 }
 
 fn is_bare_ipv6(host: &str) -> bool {

@@ -204,6 +204,7 @@ impl Reader {
                 shown_start(third.as_bytes())
             ));
         }
+        self.columns.refuse_second_pair(cells)?;
         let map = Map::new(&old, &new)?;
         self.columns.refuse_unused_port(cells)?;
         if !self.is_trusted {

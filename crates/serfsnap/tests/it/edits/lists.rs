@@ -317,6 +317,59 @@ fn neither_a_remark_nor_another_device_becomes_an_address() {
 }
 
 #[test]
+fn titles_never_choose_between_two_pairs_of_addresses() {
+    let (ips, hosts) = (["10.0.0.2", "10.9.0.2"], ["a.example.com", "b.example.com"]);
+    for (titles, agents) in [
+        ("old server,new server,old gateway ip,new gateway ip", ips),
+        ("old server,new server,old gateway ip,new gateway ip", ["web-2", "web-9"]),
+        ("old box,new box,old router address,new router address", ips),
+        ("old box,new box,old router address,new router address", hosts),
+        ("alt,neu,old gateway ip,new gateway ip", ips),
+        ("old server,new server,old ip,new ip", ips),
+        ("old node,new node,old host,new host", ips),
+        ("current ip,planned ip,from,to", ips),
+        ("old ip,new ip,old gateway,new gateway", ips),
+        ("old,new,old gateway ip,new gateway ip", ips),
+    ] {
+        let titles: Vec<_> = titles.split(',').collect();
+        let cells = [agents[0], agents[1], "10.0.0.254", "10.9.0.254"];
+        for order in [[0, 1, 2, 3], [2, 3, 0, 1], [0, 2, 1, 3]] {
+            let (titles, cells) = (order.map(|at| titles[at]), order.map(|at| cells[at]));
+            let fields = titles.iter().zip(cells).map(|(key, cell)| format!("{key:?}:{cell:?}"));
+            let json = format!("[{{{}}}]", fields.collect::<Vec<_>>().join(","));
+            let table = |between| format!("{}\n{}", titles.join(between), cells.join(between));
+            for list in [table(","), table("\t"), json] {
+                let (_directory, path) = temporary("snapshot");
+                fs::write(&path, SNAPSHOT).unwrap();
+                let mut command = serfsnap();
+                command.args(READDRESS.split(' ')).arg("-").arg(&path);
+                let output = run_with_input(&mut command, list.as_bytes());
+                let refusal = stderr(&output);
+                assert_eq!(output.status.code(), Some(2), "{list}\n{refusal}");
+                let is_named = |title: &&str| refusal.contains(&format!("`{title}`"));
+                assert!(titles.iter().all(is_named), "{list}\n{refusal}");
+                assert!(refusal.contains("and remove the others"), "{refusal}");
+            }
+        }
+    }
+    let untitled = "old,new\n10.0.0.2,10.9.0.2,10.0.0.254,10.9.0.254";
+    check(SNAPSHOT, READDRESS, untitled, Err("`old`, `new`, `column 3`, `column 4` are ambiguous"));
+}
+
+#[test]
+fn one_pair_of_addresses_is_read_beside_other_columns() {
+    for list in [
+        "old,new,gateway,netmask\n10.0.0.2,10.9.0.2,10.9.0.254,255.255.255.0",
+        "old ip,new ip,new gateway,new dns\n10.0.0.2,10.9.0.2,10.9.0.254,10.9.0.53",
+        "old name,new name,old ip,new ip\nweb-2,web-9,10.0.0.2,10.9.0.2",
+        "old fqdn,new fqdn,old ip,new ip\na.example.com,b.example.com,10.0.0.2,10.9.0.2",
+        "old rack,new rack,old mgmt ip,new mgmt ip\nr1,r2,10.0.0.2,10.9.0.2",
+    ] {
+        check(SNAPSHOT, READDRESS, list, Ok(&SNAPSHOT.replace("10.0.0.2:", "10.9.0.2:")));
+    }
+}
+
+#[test]
 fn prompts_around_a_member_list_are_skipped() {
     for prompt in ["[root@s1 ~]# ", "me@s1:~$ ", "$ ", "/ # ", "PS C:\\> ", "C:\\>"] {
         let list = format!("{prompt}consul members\n{MEMBERS}{prompt}");
