@@ -14,6 +14,7 @@ use snapshot_format::{Addr, Line, LineEnd, Name, Record, Trust};
 
 pub use self::revival::{Chosen, Omission, Revival};
 
+mod lost;
 mod revival;
 
 /// The maximum number of removed nodes per setting. Clusters have some ten thousand nodes at most, but a malicious file

@@ -5,6 +5,7 @@
 //! The plan is made once to show it, and again under the lock before it is written.
 
 pub(crate) mod change;
+pub(crate) mod lost_peers;
 pub(crate) mod original;
 mod page;
 pub(crate) mod plan;

@@ -42,7 +42,7 @@ pub enum Omission<'a> {
 }
 
 /// The addresses that no further node may get, each with the reason.
-type Taken = HashMap<Box<[u8]>, String>;
+pub(super) type Taken = HashMap<Box<[u8]>, String>;
 
 impl<'a> Revival<'a> {
     /// Returns the document with the restored nodes, and the reason for each omitted node.
@@ -172,7 +172,7 @@ impl<'a> Choice<'a> {
 }
 
 /// Returns the addresses of the alive nodes and of the agent itself.
-fn taken(document: &Document, owner: &Owner, rejoin_after_leave: bool) -> Taken {
+pub(super) fn taken(document: &Document, owner: &Owner, rejoin_after_leave: bool) -> Taken {
     let alive = document.state(rejoin_after_leave).alive();
     let alive = alive.map(|(name, addr)| (addr, format!("{name} has its address {addr} now")));
     let own = owner.own_addr().and_then(|addr| Addr::new(addr).ok());

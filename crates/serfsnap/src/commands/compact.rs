@@ -14,7 +14,7 @@ use crate::edit::target::Target;
 /// Comments are kept, and so are the nodes before a `leave` line.
 /// Stop the agent first: Serf, Consul and Nomad do not lock the file, and a running agent would undo the change.
 /// The old file is kept as FILE.bak-TIME, a hard link, so nothing is copied.
-/// Old records of removed nodes are lost: to restore such nodes, run `revive` first.
+/// The command names each lost peer that it drops, and how `revive` restores it.
 /// A damaged file is refused, because a rewrite would hide the damage: run `repair` instead.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]

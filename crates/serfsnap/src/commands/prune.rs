@@ -17,6 +17,7 @@ use snapshot_engine::{Document, State};
 use snapshot_format::{Addr, Name, Record};
 
 use crate::edit;
+use crate::edit::lost_peers::LostPeer;
 use crate::edit::original::{Original, all_nodes};
 use crate::edit::plan::{Edit, Edited, Plan};
 use crate::edit::target::Target;
@@ -114,14 +115,13 @@ struct Choice<'a> {
 }
 
 impl Prune<'_> {
-    fn choose(&self, document: &Document) -> Result<Choice<'_>, String> {
-        let all: Vec<_> = all_nodes(document).collect();
+    fn choose(&self, all: &[(Name<'_>, Addr<'_>)]) -> Result<Choice<'_>, String> {
         let nodes = Nodes::new(all.iter().map(|(name, _)| name.as_bytes()));
         let mut names = Selection::default();
         for name in &self.args.name {
             names.add(name.as_encoded_bytes(), &nodes)?;
         }
-        let keep_names = self.keep_names.as_ref().map(|list| self.kept(list, &nodes, &all));
+        let keep_names = self.keep_names.as_ref().map(|list| self.kept(list, &nodes, all));
         let keep_names = keep_names.transpose().map_err(|why| format!("--keep-names: {why}"))?;
         let Args { cidr, keep_cidr, port, .. } = self.args;
         Ok(Choice {
@@ -219,7 +219,7 @@ fn unknown_names(selection: &Selection, document: &Document) -> Vec<String> {
 impl Edit for Prune<'_> {
     fn edit(&self, original: &Original) -> Result<Edited, String> {
         let before = &original.document;
-        let choice = self.choose(before)?;
+        let choice = self.choose(&all_nodes(before).collect::<Vec<_>>())?;
         let keeps_none = choice.keep_names.as_ref().is_some_and(|kept| kept.names.is_empty());
         if keeps_none && !before.state(true).is_empty() && !self.args.target.allow_empty {
             let advice = self.keep_names.as_ref().and_then(yaml::advice_for_names);
@@ -242,6 +242,20 @@ impl Edit for Prune<'_> {
             notes: choice.notes(before),
             warnings: choice.warnings(before),
         })
+    }
+
+    fn edit_lost_peers(&self, original: &Original, peers: &mut [LostPeer]) {
+        if peers.is_empty() || self.args.drop_failed {
+            return;
+        }
+        let all: Vec<_> =
+            all_nodes(&original.document).chain(peers.iter().filter_map(LostPeer::node)).collect();
+        // If the names are unclear among all these nodes, the operator decides about each peer.
+        let Ok(choice) = self.choose(&all) else { return };
+        for peer in peers {
+            peer.is_unwanted =
+                peer.node().is_some_and(|(name, addr)| choice.is_selected(name, addr));
+        }
     }
 
     fn nothing(&self, _plan: &Plan) -> String {

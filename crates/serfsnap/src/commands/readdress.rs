@@ -14,6 +14,7 @@ use snapshot_engine::Document;
 use crate::commands::readdress::listed::Listed;
 use crate::commands::readdress::relocation::relocate;
 use crate::edit;
+use crate::edit::lost_peers::LostPeer;
 use crate::edit::original::{Original, all_nodes};
 use crate::edit::plan::{Edit, Edited, Plan};
 use crate::edit::target::Target;
@@ -90,6 +91,14 @@ impl Edit for Moves {
             warnings: warnings(self, before),
             ..Edited::default()
         })
+    }
+
+    fn edit_lost_peers(&self, _original: &Original, peers: &mut [LostPeer]) {
+        for peer in peers {
+            if let Some(new) = peer.node().and_then(|(_, addr)| self.apply(addr)) {
+                peer.addr = new.into();
+            }
+        }
     }
 
     fn nothing(&self, _plan: &Plan) -> String {

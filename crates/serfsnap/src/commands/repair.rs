@@ -19,7 +19,7 @@ use crate::edit::target::Target;
 /// Without --yes, the command only shows the changes, and exits 1 if there are any.
 /// Stop the agent first: Serf, Consul and Nomad do not lock the file, and a running agent would undo the change.
 /// The old file is kept as FILE.bak-TIME, a hard link, so nothing is copied.
-/// Replaced records are not kept. To restore lost nodes, run `revive` instead, which also repairs a damaged file.
+/// Replaced records are not kept: the command names each lost peer that it drops, and how `revive` restores it.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
@@ -42,7 +42,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
 struct Repair;
 
 impl Edit for Repair {
-    const NEEDS: Needs = Needs { serf_state: true, departures: false, lowered_clock: true };
+    const NEEDS: Needs = Needs { serf_state: true, lowered_clock: true };
     const KEEPS_LAST_LINE: bool = true;
 
     fn takes_damage(&self, _report: &Report) -> bool {

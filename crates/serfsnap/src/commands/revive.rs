@@ -1,16 +1,18 @@
 //! `revive`: restores nodes that the log still has.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::ffi::OsString;
 
 use serfsnap_analysis::departures::{Chosen, How, Omission, Revival};
 use serfsnap_files::failure::Outcome;
 use serfsnap_files::output::escape::{count, shown};
 use serfsnap_files::shell::Command;
-use snapshot_engine::{Document, Report, Verdict};
+use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
+use snapshot_engine::{Report, Verdict};
 use snapshot_format::{Addr, Name};
 
 use crate::edit;
+use crate::edit::lost_peers::LostPeer;
 use crate::edit::original::{Needs, Original};
 use crate::edit::plan::{Edit, Edited, Plan};
 use crate::edit::target::Target;
@@ -25,7 +27,7 @@ use crate::edit::target::Target;
 /// It only lists the nodes that were removed after a failure, for example by Consul's autopilot (see --with-removed),
 /// and those whose address now belongs to another node or to the agent itself.
 /// An address that does not answer costs the agent one attempt at its start.
-/// A damaged file is also repaired, as by `repair`. Do not run `repair` first, because it removes the older lines.
+/// A damaged file is also repaired, as by `repair`. Every edit drops the older lines, and names their lost peers.
 /// Without --yes, the command only shows the changes, and exits 1 if there are any.
 /// Comments are kept, and so are the nodes before a `leave` line and the `leave` itself. The old file is kept as
 /// FILE.bak-TIME, a hard link, so nothing is copied.
@@ -68,7 +70,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
 }
 
 impl Edit for Args {
-    const NEEDS: Needs = Needs { serf_state: true, departures: true, lowered_clock: false };
+    const NEEDS: Needs = Needs { serf_state: true, lowered_clock: false };
 
     fn takes_damage(&self, _report: &Report) -> bool {
         true
@@ -79,14 +81,19 @@ impl Edit for Args {
         let chosen = self.nodes.iter().map(|node| chosen(node.as_encoded_bytes(), original));
         let chosen = chosen.collect::<Result<Vec<_>, _>>()?;
         let revival = Revival { since_line, with_failed, with_removed, chosen: &chosen };
-        let (document, omitted) =
+        let (document, mut omitted) =
             revival.apply(&original.document, &original.departures, &original.owner);
+        let grows = |it| document.state(it).len() > original.document.state(it).len();
+        let adds_nodes = REJOIN_SETTINGS.into_iter().any(grows);
+        if adds_nodes {
+            // The plan names these peers. After this edit, a flag such as --with-removed no longer finds them.
+            let dropped = LostPeer::dropped(original, &document);
+            let dropped: HashSet<_> = dropped.iter().map(|peer| &peer.name[..]).collect();
+            omitted.retain(|name, _| !dropped.contains(name.as_bytes()));
+        }
         let mut notes = self.notes(original, &omitted);
         // A plan that adds nodes has the condition anyway.
-        let alive = |document: &Document| document.state(true).alive().count();
-        if alive(&document) == alive(&original.document)
-            && omitted.values().any(|why| matches!(why, Omission::MayHaveLeft(_)))
-        {
+        if !adds_nodes && omitted.values().any(|why| matches!(why, Omission::MayHaveLeft(_))) {
             notes.extend(original.join_condition.map(str::to_owned));
         }
         Ok(Edited { document: Some(document), notes, ..Edited::default() })

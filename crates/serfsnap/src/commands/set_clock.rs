@@ -54,7 +54,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
 }
 
 impl Edit for Args {
-    const NEEDS: Needs = Needs { serf_state: true, departures: false, lowered_clock: false };
+    const NEEDS: Needs = Needs { serf_state: true, lowered_clock: false };
 
     /// This command repairs clocks that are too high, but no other damage.
     fn takes_damage(&self, report: &Report) -> bool {

@@ -24,8 +24,6 @@ use snapshot_io::tools::read_document;
 pub(crate) struct Needs {
     /// The state that Serf recovers, if the file is damaged.
     pub(crate) serf_state: bool,
-    /// The nodes that later lines have removed.
-    pub(crate) departures: bool,
     /// Whether it takes a file in which a later line lowers a sealed clock for Serf, but not for our reader.
     pub(crate) lowered_clock: bool,
 }
@@ -39,7 +37,7 @@ pub(crate) struct Original {
     pub(crate) last_line: Option<Vec<u8>>,
     /// What Serf recovers, if it may differ.
     serf: Option<Document>,
-    /// The removed nodes, if the edit needs them.
+    /// The nodes that later lines have removed.
     pub(crate) departures: Departures,
     /// The node that the file belongs to.
     pub(crate) owner: Owner,
@@ -66,12 +64,8 @@ impl Original {
             {
                 serf.block(block.clone());
             }
-            if needs.departures {
-                for line in block.lines {
-                    departures.line(&mut hardened, line, block.trust);
-                }
-            } else {
-                hardened.block(block);
+            for line in block.lines {
+                departures.line(&mut hardened, line, block.trust);
             }
             Ok(())
         })?;

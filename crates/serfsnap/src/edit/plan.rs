@@ -9,12 +9,15 @@ use snapshot_engine::{Document, Report};
 use snapshot_format::{Lines, Record};
 
 use crate::edit::change::Changes;
+use crate::edit::lost_peers::LostPeer;
 use crate::edit::original::{Needs, Original};
 
 /// A file before and after an edit.
 pub(crate) struct Plan {
     pub(crate) original: Original,
     edited: Edited,
+    /// The lost peers that the new file lacks; none if nothing is to be written.
+    pub(crate) dropped_peers: Vec<LostPeer>,
     pub(crate) new_bytes: u64,
     pub(crate) new_lines: u64,
 }
@@ -22,7 +25,7 @@ pub(crate) struct Plan {
 /// A command that edits a file.
 pub(crate) trait Edit {
     /// What the edit needs besides the state that our reader recovers.
-    const NEEDS: Needs = Needs { serf_state: false, departures: false, lowered_clock: false };
+    const NEEDS: Needs = Needs { serf_state: false, lowered_clock: false };
 
     /// Whether a complete last line is kept if only its newline is missing. Otherwise, a note reports that it is
     /// dropped.
@@ -36,6 +39,9 @@ pub(crate) trait Edit {
 
     /// Makes the change; an error says why this file cannot be changed.
     fn edit(&self, original: &Original) -> Result<Edited, String>;
+
+    /// Applies the edit's arguments to the lost peers, so that no offered `revive` undoes the edit.
+    fn edit_lost_peers(&self, _original: &Original, _peers: &mut [LostPeer]) {}
 
     /// Returns whether there are changes to write.
     fn is_needed(&self, plan: &Plan) -> bool {
@@ -75,16 +81,24 @@ impl Plan {
         let original = Original::read(argument, E::NEEDS, takes_damage)?;
         let mut edited = edit.edit(&original).map_err(|why| Failure::at(argument.path(), why))?;
         take_last_line::<E>(&original, &mut edited);
-        let mut plan = Self { original, edited, new_bytes: 0, new_lines: 0 };
-        if !allow_empty && edit.is_needed(&plan) && plan.empties() {
+        let mut plan =
+            Self { original, edited, dropped_peers: Vec::new(), new_bytes: 0, new_lines: 0 };
+        let is_needed = edit.is_needed(&plan);
+        if !allow_empty && is_needed && plan.empties() {
             let path = shown_path(argument.path());
             return Err(Failure::new(format!(
                 "{path}: this would remove every node, and the agent would find no peer; --allow-empty writes it anyway"
             )));
         }
-        let condition = plan.original.join_condition;
-        let condition = condition.filter(|_| plan.adds_contacts() && edit.is_needed(&plan));
-        plan.edited.notes.extend(condition.map(ToString::to_string));
+        if is_needed {
+            let mut peers = LostPeer::dropped(&plan.original, plan.document());
+            edit.edit_lost_peers(&plan.original, &mut peers);
+            plan.edited.notes.extend(LostPeer::notes(&peers, argument.path()));
+            let connects = plan.adds_contacts() || peers.iter().any(|peer| !peer.is_unwanted);
+            let condition = plan.original.join_condition.filter(|_| connects);
+            plan.edited.notes.extend(condition.map(ToString::to_string));
+            plan.dropped_peers = peers;
+        }
         let (mut bytes, mut lines) = (0, 0);
         // The time in the seals does not matter, because it always has thirteen digits.
         for batch in plan.document().batches(now()) {

@@ -7,6 +7,7 @@ use serfsnap_analysis::state::node_status::NodeStatus;
 use serfsnap_files::output::json::{self, Found, Text};
 
 use crate::edit::change::{ClockEdit, NodeChange};
+use crate::edit::lost_peers::LostPeer;
 use crate::edit::plan::{Edit, Plan};
 
 /// The object that every editing command prints.
@@ -32,6 +33,16 @@ pub(crate) struct Row<'a> {
     findings_total: u64,
     #[serde(flatten)]
     backup: Text<'a>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    dropped_peers: Vec<Peer<'a>>,
+}
+
+#[derive(Serialize)]
+struct Peer<'a> {
+    #[serde(flatten)]
+    name: Text<'a>,
+    #[serde(flatten)]
+    addr: Text<'a>,
 }
 
 #[derive(Serialize)]
@@ -90,7 +101,14 @@ impl<'a> Row<'a> {
             findings: report.findings.iter().map(Found::from).collect(),
             findings_total: report.findings_total,
             backup: Text::or_null("backup", backup.map(OsStr::as_encoded_bytes)),
+            dropped_peers: plan.dropped_peers.iter().map(Peer::from).collect(),
         }
+    }
+}
+
+impl<'a> From<&'a LostPeer> for Peer<'a> {
+    fn from(peer: &'a LostPeer) -> Self {
+        Self { name: Text::new("name", &peer.name), addr: Text::new("addr", &peer.addr) }
     }
 }
 

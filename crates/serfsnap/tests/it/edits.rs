@@ -2,6 +2,7 @@
 
 mod kernel;
 mod lists;
+mod lost_peers;
 mod reported_changes;
 mod serf;
 mod serf_library;

@@ -10,6 +10,7 @@ use snapshot_engine::Document;
 use snapshot_format::{Addr, Name};
 
 use crate::commands::readdress::relocation::relocate;
+use crate::edit::lost_peers::LostPeer;
 use crate::edit::original::{Original, all_nodes};
 use crate::edit::plan::{Edit, Edited};
 use crate::missing_names::no_node_is_called;
@@ -160,6 +161,19 @@ impl Edit for Listed {
             warnings.extend(unknown.first().map(|name| no_node_is_called(name, names)));
         }
         Ok(Edited { document: Some(document), notes, warnings })
+    }
+
+    fn edit_lost_peers(&self, original: &Original, peers: &mut [LostPeer]) {
+        let lost: Vec<_> = peers.iter().map(|peer| peer.name.clone()).collect();
+        let known = all_nodes(&original.document).map(|(name, _)| name.as_bytes());
+        let matches = self.matches(&known.chain(lost.iter().map(Vec::as_slice)).collect());
+        for peer in peers {
+            let found = matches.found.get(&peer.name[..]);
+            let found = found.filter(|found| found.member.status.is_reachable());
+            if let Some(new) = found.and_then(|found| found.addr(peer.node()?.1)) {
+                peer.addr = new.into();
+            }
+        }
     }
 
     fn nothing(&self, _plan: &crate::edit::plan::Plan) -> String {
