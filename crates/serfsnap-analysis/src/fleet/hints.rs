@@ -12,12 +12,16 @@ use crate::departures::{Chosen, Departures, How, Revival};
 use crate::diagnosis::owner::{Owner, is_same_node};
 use crate::diagnosis::peers::Dialling;
 use crate::diagnosis::pool::Pool;
+use crate::diagnosis::raft_data::is_of_client;
 use crate::fleet::agents::Agent;
 use crate::fleet::comparison::Assumptions;
 use crate::fleet::findings::{Finding, Kind};
 use crate::fleet::graph::{Graph, Islands};
 use crate::fleet::nodes::{Bits, Ids};
 use crate::fleet::read::map_in_parallel;
+
+/// The maximum number of further agents that one `revive` names, so that the command can still be read and pasted.
+const MAX_RESTORED: usize = 32;
 
 /// The hints for a pool, and how to start its agents.
 pub(crate) struct HintsAndOrder {
@@ -57,6 +61,10 @@ impl Situation<'_> {
         let mut hints = hints(self.agents, self.graph, self.islands, self.assumptions, findings);
         hints.retain(|hint| !is_mixed || hint.revive.is_some());
         hints.retain(|hint| !self.follows_from_repair(hint));
+        if is_mixed {
+            // Any further agent may belong to the other cluster by now.
+            hints.iter_mut().for_each(|hint| hint.others.clear());
+        }
         HintsAndOrder { hints, ..self.without_hints() }
     }
 
@@ -108,7 +116,7 @@ impl Situation<'_> {
         let left = (0..self.agents.len()).filter(|agent| self.agents[*agent].left_at.is_some());
         let hint = |agent: usize| {
             let of = unblocked.successors(agent).min_by_key(|other| step[*other])?;
-            Some(Hint { agent, of, revive: None })
+            Some(Hint::by_hand(agent, of))
         };
         left.filter_map(hint).collect()
     }
@@ -134,13 +142,21 @@ fn with_edges(graph: &Graph, hints: &[&Hint]) -> Graph {
 }
 
 /// An agent, and the peer whose address it should learn.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hint {
     pub agent: usize,
     /// The peer at this address.
     pub of: usize,
     /// How `revive` can add it, if the agent's log still has the address.
     pub revive: Option<Revive>,
+    /// The other agents that this `revive` must name, because it would otherwise drop their lines.
+    pub others: Vec<usize>,
+}
+
+impl Hint {
+    const fn by_hand(agent: usize, of: usize) -> Self {
+        Self { agent, of, revive: None, others: Vec::new() }
+    }
 }
 
 /// The flag with which `revive` restores a node, the least intrusive first.
@@ -210,8 +226,14 @@ struct Search<'a> {
     rules: Rules,
 }
 
-/// For each flag of `revive`, the agents of other islands that it restores in one file.
-type Revivable = Vec<(Revive, Ids)>;
+/// The agents that `revive` can restore in one file.
+#[derive(Default)]
+struct Revivable {
+    /// For each flag, the agents of other islands that it restores.
+    by_flag: Vec<(Revive, Ids)>,
+    /// The agents of any island that only the older lines have, and that have not left.
+    lost: Vec<usize>,
+}
 
 impl Search<'_> {
     /// Returns a hint for each other sink. `target` is the agent to join if no log helps.
@@ -229,7 +251,7 @@ impl Search<'_> {
         let logs = self.read_logs(&agents, findings);
         let mut restored_by = vec![Vec::new(); self.agents.len()];
         for (agent, log) in &logs {
-            for peer in log.iter().flat_map(|(_, peers)| peers.iter()) {
+            for peer in log.by_flag.iter().flat_map(|(_, peers)| peers.iter()) {
                 restored_by[peer].push(members[sink(*agent)][0]);
             }
         }
@@ -255,10 +277,7 @@ impl Search<'_> {
                     std::mem::take(&mut without_logs)
                 };
                 last = 0;
-                joined
-                    .into_iter()
-                    .map(|agent| Hint { agent, of: target, revive: None })
-                    .collect::<Vec<_>>()
+                joined.into_iter().map(|agent| Hint::by_hand(agent, target)).collect::<Vec<_>>()
             };
             for hint in found {
                 let done = members[sink(hint.agent)][0];
@@ -289,7 +308,7 @@ impl Search<'_> {
             }
         }
         let members = &self.islands.members[self.main];
-        let by_hand = Hint { agent: members[0], of: first?, revive: None };
+        let by_hand = Hint::by_hand(members[0], first?);
         let by_edit = members
             .chunks(AT_ONCE)
             .find_map(|agents| by_revive(agents, &self.read_logs(agents, findings), &unknown));
@@ -307,7 +326,7 @@ impl Search<'_> {
             agents.iter().zip(map_in_parallel(agents, |agent| self.revivable(*agent)))
         {
             match log {
-                Ok(log) if log.is_empty() => {}
+                Ok(log) if log.by_flag.is_empty() => {}
                 Ok(log) => _ = logs.insert(*agent, log),
                 Err(failure) => {
                     let Agent { path, name, .. } = &self.agents[*agent];
@@ -325,13 +344,13 @@ impl Search<'_> {
     fn revivable(&self, agent: usize) -> Result<Revivable, Failure> {
         // A pipe can be neither read again nor edited.
         if !self.agents[agent].is_regular {
-            return Ok(Vec::new());
+            return Ok(Revivable::default());
         }
         let argument = self.agents[agent].argument();
         let (departures, document, report) = Departures::read(argument.path())?;
         let owner = LazyCell::new(|| Owner::of_document(argument, &document, &report));
         let rejoins = self.rules.rejoins();
-        let mut revivable = Vec::new();
+        let mut by_flag = Vec::new();
         for (revive, how) in [
             (Revive::Plain, How::Down),
             (Revive::Named, How::Gone),
@@ -367,17 +386,41 @@ impl Search<'_> {
                 .filter_map(|peer| u32::try_from(peer).ok())
                 .collect();
             if !peers.is_empty() {
-                revivable.push((revive, Ids::new(peers)));
+                by_flag.push((revive, Ids::new(peers)));
             }
         }
-        Ok(revivable)
+        if by_flag.is_empty() {
+            return Ok(Revivable::default());
+        }
+        let lost = self.lost_agents(agent, &departures.lost_peers(&document, &owner, rejoins));
+        Ok(Revivable { by_flag, lost })
+    }
+
+    /// Returns the lost peers of an agent that are given, and have not left. Of too many, it prefers the servers.
+    fn lost_agents(&self, agent: usize, peers: &[(Name<'_>, Addr<'_>)]) -> Vec<usize> {
+        let given = peers.iter().filter_map(|(name, addr)| self.at(agent, *name, *addr).next());
+        let mut lost: Vec<_> =
+            given.filter(|other| self.agents[*other].left_at.is_none()).collect();
+        if lost.len() > MAX_RESTORED {
+            lost.sort_by_cached_key(|other| is_of_client(&self.agents[*other].path));
+            lost.truncate(MAX_RESTORED);
+        }
+        lost.sort_unstable();
+        lost.dedup();
+        lost
     }
 
     /// Returns the agents of other islands that still have this name and address.
     fn peers(&self, agent: usize, name: Name<'_>, addr: Addr<'_>) -> impl Iterator<Item = usize> {
+        let island = self.islands.of[agent];
+        self.at(agent, name, addr).filter(move |other| self.islands.of[*other] != island)
+    }
+
+    /// Returns the other agents that still have this name and address.
+    fn at(&self, agent: usize, name: Name<'_>, addr: Addr<'_>) -> impl Iterator<Item = usize> {
         let there = self.by_addr.get(addr.as_bytes()).map_or(&[][..], Vec::as_slice);
         there.iter().copied().filter(move |other| {
-            self.islands.of[*other] != self.islands.of[agent]
+            *other != agent
                 && name.as_bytes() != self.agents[agent].node
                 && is_same_node(name.as_bytes(), &self.agents[*other].node)
         })
@@ -387,11 +430,13 @@ impl Search<'_> {
 /// Returns a hint for the first of the agents in whose file `revive` restores a wanted agent.
 fn by_revive(agents: &[usize], logs: &HashMap<usize, Revivable>, wanted: &Bits) -> Option<Hint> {
     agents.iter().find_map(|agent| {
-        let restored = logs.get(agent)?.iter();
-        let (of, revive) = restored
+        let Revivable { by_flag, lost } = logs.get(agent)?;
+        let (of, revive) = by_flag
+            .iter()
             .filter_map(|(revive, peers)| Some((peers.first_of(wanted)?, *revive)))
             .min()?;
-        Some(Hint { agent: *agent, of, revive: Some(revive) })
+        let others = lost.iter().copied().filter(|other| *other != of).collect();
+        Some(Hint { agent: *agent, of, revive: Some(revive), others })
     })
 }
 

@@ -202,8 +202,14 @@ pub fn hint_text(comparison: &Comparison, hint: &Hint) -> String {
     let addr = shown_name(of.addr.as_deref().unwrap_or_default());
     let (name, of) = (shown_name(&agent.name), shown_name(&of.name));
     if revive_command(comparison, hint).is_some() {
+        if hint.others.is_empty() {
+            return format!(
+                "{name} no longer knows {of} at {addr}, but its log still has the address:"
+            );
+        }
+        let others = names(comparison, &hint.others);
         return format!(
-            "{name} no longer knows {of} at {addr}, but its log still has the address:"
+            "{name} no longer knows {of} at {addr}, nor {others}, but its log still has the addresses:"
         );
     }
     let join = comparison.join(hint.of);
@@ -218,21 +224,24 @@ pub fn hint_text(comparison: &Comparison, hint: &Hint) -> String {
     )
 }
 
-/// Returns the command that adds the address of a hint, if the agent's log still has it.
+/// Returns the command that adds the addresses of a hint, if the agent's log still has them.
 pub fn revive_command(comparison: &Comparison, hint: &Hint) -> Option<Command> {
     let revive = match hint.revive? {
         Revive::Plain | Revive::Named => "serfsnap revive --yes",
         Revive::WithFailed => "serfsnap revive --yes --with-failed",
         Revive::WithRemoved => "serfsnap revive --yes --with-removed",
     };
-    let (command, of) = (
-        Command::new(revive).file(&comparison.agents[hint.agent].path),
-        &comparison.agents[hint.of],
-    );
+    let naming = |command: Command, agent: usize| {
+        let agent = &comparison.agents[agent];
+        command.address(&[&agent.node[..], b"=", agent.addr.as_ref()?].concat()).exact()
+    };
+    let mut command = Command::new(revive).file(&comparison.agents[hint.agent].path).exact()?;
     if hint.revive == Some(Revive::Named) {
-        return command.address(&[&of.node[..], b"=", of.addr.as_ref()?].concat()).exact();
+        command = naming(command, hint.of)?;
     }
-    command.exact()
+    // An agent that no shell can name is left to the notes of `revive`.
+    let add = |command: Command, other: &usize| naming(command.clone(), *other).unwrap_or(command);
+    Some(hint.others.iter().fold(command, add))
 }
 
 /// Returns the command for a join that is needed although the agents start in the common order.

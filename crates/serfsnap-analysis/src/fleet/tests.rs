@@ -241,7 +241,8 @@ fn hints_have_the_flag_that_revive_needs() {
     let check = |gone: &str, expect: Option<Revive>| {
         let text = b(gone);
         let comparison = Files::new(&[a, ("b.snap", &text)]).read(OURS);
-        assert_eq!(comparison.hints, [Hint { agent: 1, of: 0, revive: expect }], "{gone}");
+        let hint = Hint { agent: 1, of: 0, revive: expect, others: Vec::new() };
+        assert_eq!(comparison.hints, [hint], "{gone}");
     };
     check("not-alive: a\n", Some(Revive::Named));
     check("not-alive: a\nnot-alive: a\n", Some(Revive::WithRemoved));

@@ -136,6 +136,30 @@ fn revive_is_suggested_only_if_it_restores_the_peer() {
     check("+1, +2, -2, +9@2, -9", "", "join");
 }
 
+/// Autopilot has removed s3, and s2 is a voter that stopped before s1.
+#[test]
+fn the_printed_revive_restores_every_given_agent_whose_lines_it_would_drop() {
+    let check = |logs: &[&str], expect: &[&str]| {
+        let agents = Agents::new(logs.iter().copied().map(log));
+        let command = agents.json("")["hints"][0]["revive"].as_str().unwrap().to_owned();
+        assert!(command.contains(" all/s1/") && agents.fleet("").contains(&command), "{command}");
+        agents.follow_advice("");
+        let file = fs::read_to_string(agents.file(1)).unwrap();
+        let alive = file.lines().filter_map(|line| line.strip_prefix("alive: ")?.split(' ').next());
+        let mut alive: Vec<_> = alive.collect();
+        alive.sort_unstable();
+        assert_eq!(alive, expect, "{command}");
+    };
+    let (all, third) = (["s1", "s2", "s3"], "+3, +1, +2");
+    check(&["+1, +2, +3, -3, -3, -2", "+2, +1, +3, -3, -3", third], &all);
+    check(&["+1, +2, +3, -3, -2", "+2, +1, +3, -3", third], &all);
+    check(&["+1, +2, +3, -3, -2, -2", "+2, +1, +3, -3", third], &all);
+    check(&["+1, +2, +3, -3, #@failed: s3 10.0.0.3:8301 5, -2", "+2, +1, +3, -3", third], &all);
+    // A node without a file, or at another address, may belong to another cluster.
+    check(&["+1, +2, +3, +4, -4, -3, -2", "+2, +1, +3, -3", third], &all);
+    check(&["+1, +2@7, +3, -3, -2", "+2, +1, +3, -3", third], &["s1", "s3"]);
+}
+
 #[test]
 fn revive_comes_before_an_edit_that_removes_the_older_lines() {
     let poisoned = "+1, +2, -2, clock: 7, clock: 18446744073709551615";
