@@ -80,6 +80,7 @@ fn check_move(releases: &[Release]) {
         wait_until("all servers vote at their new addresses", || {
             cluster.agents.iter().all(|server| server.voters() == raft_addresses(cluster))
         });
+        wait_until("a leader takes a user's key", || cluster["s1"].put("after", "of a user"));
         page.expect(first, "verify", 0);
         if product == Product::Nomad {
             // The backup must have the keys, and not only a link to them.
@@ -88,6 +89,7 @@ fn check_move(releases: &[Release]) {
         page.expect(first, "backup", 0);
         let backup = format!("$(find . -name {}.snap)", product.program());
         assert_eq!(first.run(&format!("stat -c %a {backup} $(dirname {backup})")), "600\n700\n");
+        page.check_second_paste(first, &cluster["s1"]);
         for machine in &site.machines {
             page.follow(machine, "clean");
             assert_eq!(machine.run("find . /opt -name '*recover*'"), "");
@@ -481,6 +483,18 @@ impl Page {
     fn checksum(&self, machine: &Machine) -> Option<String> {
         let printed = stdout(&machine.output(&self.commands("compare")[1]));
         printed.strip_suffix("  -\n").map(str::to_owned)
+    }
+
+    /// Checks that steps 7 and 8, if they are pasted again, replace neither the backup nor the key `after`.
+    fn check_second_paste(&self, machine: &Machine, server: &Agent) {
+        let files =
+            format!("find {}-backup -type f -exec cksum {{}} + | sort", self.product.program());
+        let before = machine.run(&files);
+        self.printed(machine, "verify", 0);
+        let refused = machine.output(&self.commands("backup").join("\n"));
+        assert!(format!("{refused:?}").contains("File exists"), "{refused:?}");
+        assert_eq!(machine.run(&files), before);
+        assert_eq!(server.own_copy("after").as_deref(), Some("of a user"));
     }
 
     /// Runs a block whose commands succeed without a word.

@@ -84,6 +84,11 @@ impl Site {
             ));
             if product == Product::Nomad {
                 page.follow(machine, "restore-keys");
+                // The agent must start beside the key files that a second paste keeps.
+                page.follow(machine, "restore-keys");
+                machine.run(
+                    "cd /opt/nomad/data/server/keystore; for key in $(ls | grep 'json$'); do cmp $key $key.~1~ || exit; done",
+                );
             }
         }
     }
