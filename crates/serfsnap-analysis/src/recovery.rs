@@ -10,6 +10,7 @@ pub mod case;
 mod earlier_maps;
 pub mod gather;
 pub mod input_summary;
+mod interruption;
 pub mod journal;
 mod long_lists;
 pub mod machine;

@@ -18,9 +18,8 @@ use super::long_lists::LongLists;
 use super::mapping::{FactsOf, Mapping};
 use super::offers::{Flags, Offer, Search};
 use super::places::Configs;
-use super::undo_record::{undo_advice, undo_command};
 use super::view::{self, OmittedMoves};
-use super::{address_answers, argument_checks, old_facts};
+use super::{address_answers, argument_checks, interruption, old_facts};
 use crate::fleet;
 
 const DOCTOR: &str = "serfsnap doctor";
@@ -53,6 +52,8 @@ pub struct Case {
     pub address_warnings: Vec<AddressWarning>,
     /// Whether a recovery has begun this plan, so that the journals have the facts from which it was made.
     pub is_begun: bool,
+    /// The interrupted recoveries that this plan replaces, each with its agent, whose old files must be put back first.
+    pub superseded: Vec<(usize, Journal)>,
     /// What the edits of the plan leave out in a large fleet.
     pub omitted_moves: OmittedMoves,
     /// Whether the operator has named moves.
@@ -115,7 +116,8 @@ impl Options {
         };
         let case = |(paths, inputs): &(Vec<OsString>, Inputs)| {
             let lists = LongLists::default();
-            let given = gather(inputs, configs, &lists, continues)?;
+            let mut given = gather(inputs, configs, &lists, continues)?;
+            let superseded = interruption::supersede(&mut given);
             let (mut plan, omitted_moves, is_begun) =
                 self.plan(&given, &lists, &mapping, continues);
             let recover_elsewhere =
@@ -144,6 +146,7 @@ impl Options {
                 lists,
                 plan,
                 is_begun,
+                superseded,
                 omitted_moves,
                 has_map: mapping.is_given(),
                 has_lost: !self.lost.is_empty(),
@@ -213,7 +216,7 @@ impl Options {
         let is_begun = begun.is_some();
         let (mut plan, omitted_moves) = begun.unwrap_or_else(|| plan_for(&|given| &given.facts));
         if let Some(journal) = unfinished.filter(|_| !is_begun) {
-            plan.withdraw(Refusal::new(about_interruption(given, journal)));
+            plan.withdraw(interruption::refusal(given, journal));
         } else if given.iter().all(|given| given.facts.is_current())
             // Other facts already have a refusal, which no change of the arguments would end.
             && let Err(why) = argument_checks::check(given, lists, mapping, now, &mut plan)
@@ -232,6 +235,7 @@ impl Options {
                 plan.withdraw(refusal);
             }
         }
+        interruption::check(given, &mut plan);
         (plan, omitted_moves, is_begun)
     }
 
@@ -366,18 +370,4 @@ fn note_addresses(given: &[NamedAgent], flags: &Flags, plan: &mut Plan) -> (Addr
     let addresses = if limit.is_some() { Addresses::Unchecked } else { Addresses::Settled };
     plan.not_checked.splice(..0, limit);
     (addresses, flags.options.clone())
-}
-
-/// Says how to go on after an interrupted recovery whose plan is not that of this command.
-fn about_interruption(given: &[NamedAgent], journal: &Journal) -> String {
-    if journal.needs_undo() {
-        // The recovery may have finished in some of the directories.
-        let all = given.iter().flat_map(|given| given.journal.iter().chain(&given.past));
-        let same = all.filter(|other| other.plan == journal.plan);
-        return undo_advice(same.map(|other| other.folder.as_path()));
-    }
-    format!(
-        "an earlier recovery was interrupted; run it again with the same arguments and version, or undo it with `{}`",
-        undo_command(&journal.folder)
-    )
 }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serfsnap_files::archive;
 
 use super::gather::NamedAgent;
+use super::interruption::Interrupted;
 use super::places::{Configs, Place};
 
 /// The variable that Kubernetes sets in every container.
@@ -27,6 +28,9 @@ pub struct Machine {
     /// Whether only `--config` shows that. Stored facts are of one directory, so they need not keep it.
     #[serde(skip)]
     is_by_argument: bool,
+    /// Set if the facts are from before an interrupted recovery that has changed the directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) interrupted: Option<Interrupted>,
 }
 
 impl Machine {
@@ -50,6 +54,7 @@ impl Machine {
             addresses,
             may_be_copy: place == Place::Unknown,
             is_by_argument: place == Place::Argument,
+            interrupted: None,
         }
     }
 
@@ -58,7 +63,7 @@ impl Machine {
     /// The stored facts still decide whether the addresses are compared, so that every machine judges alike.
     pub(super) fn updated(&self, now: Self) -> Self {
         let addresses = self.addresses.clone().map(|stored| now.addresses.unwrap_or(stored));
-        Self { addresses, ..*self }
+        Self { addresses, interrupted: now.interrupted, ..*self }
     }
 
     /// Returns the addresses of the machine on which the agent `at` will start, if the facts show that machine.

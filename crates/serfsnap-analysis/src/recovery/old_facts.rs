@@ -21,7 +21,7 @@ pub(super) const ADVICE: &str = "run the same `recover` on each machine that has
 pub struct OldFacts {
     /// When they were gathered. Equal facts of another time show that the machine still has the old files.
     time: Option<u64>,
-    facts: Facts,
+    pub(super) facts: Facts,
 }
 
 impl OldFacts {

@@ -1,4 +1,4 @@
-//! The parts of a server's facts that change when Raft runs.
+//! The parts of a server's facts that show whether it has run.
 
 use cluster_recovery::{Ballot, Facts, Position};
 use serde::{Deserialize, Serialize};
@@ -29,7 +29,7 @@ pub fn of_servers(given: &[NamedAgent]) -> Vec<u32> {
     servers.map(checksum).collect()
 }
 
-/// Returns a checksum of the files that Raft changes: the log, the snapshots, the vote and `peers.json`.
+/// Returns a checksum of the files that a run or a recovery changes on a server.
 pub(super) fn checksum(facts: &Facts) -> u32 {
     let raft = &facts.details.raft;
     let state = serde_json::json!([
@@ -38,7 +38,11 @@ pub(super) fn checksum(facts: &Facts) -> u32 {
         raft.snapshot,
         raft.restart,
         raft.wal,
-        facts.peers_file.is_some()
+        facts.peers_file.is_some(),
+        facts.id,
+        [&facts.gossip, &facts.wan_gossip],
+        [&facts.keyring, &facts.wan_keyring],
+        facts.metadata
     ]);
     crc32c::crc32c(state.to_string().as_bytes())
 }

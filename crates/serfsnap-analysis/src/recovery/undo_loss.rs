@@ -137,12 +137,18 @@ impl Undo<'_> {
             return false;
         };
         let own = peers.as_ref().map(Vec::len);
-        let voters = own.or(*peer_count).unwrap_or_default();
+        let voters = own.or(*peer_count).unwrap_or_else(|| self.newest_elsewhere());
         // Each of one or two voters has every write.
         let is_needed = own.is_some_and(|voters| majority(voters) == voters);
         voters > 0
             && !is_needed
             && self.servers() >= majority(voters) + majority(old.voters().count())
+    }
+
+    /// Returns the number of servers on other machines that had the newest log, which a `peers.json` lists.
+    fn newest_elsewhere(&self) -> usize {
+        let Some(emptied) = &self.journal.emptied else { return 0 };
+        self.journal.old_facts.iter().filter(|it| end(&it.facts) == Some(emptied.newest)).count()
     }
 
     /// Returns the number of servers in the plan, which is a guess for the journals of version 0.7.0 and older ones.

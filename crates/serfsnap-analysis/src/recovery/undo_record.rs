@@ -90,19 +90,24 @@ pub fn undo_command(folder: &Path) -> Command {
 
 /// Says how to go on after a recovery that [needs an undo](Journal::needs_undo), and has these folders here.
 pub fn undo_advice<'a>(folders: impl IntoIterator<Item = &'a Path>) -> String {
-    let commands: Vec<_> =
-        folders.into_iter().map(|it| format!("`{}`", undo_command(it))).collect();
     format!(
         "a recovery by another version of serfsnap was interrupted, and this version cannot continue it; start no \
-         agent, undo it with {}, and also on every other machine on which it has run; then begin again with this \
-         version",
-        commands.join(" and ")
+         agent, undo it with {}, and, unless a server has started since, also on every other machine on which it has \
+         run; then begin again with this version",
+        undo_commands(folders)
     )
+}
+
+/// Lists the commands that undo the recoveries with these folders, for a sentence.
+pub(super) fn undo_commands<'a>(folders: impl IntoIterator<Item = &'a Path>) -> String {
+    let commands: Vec<_> =
+        folders.into_iter().map(|it| format!("`{}`", undo_command(it))).collect();
+    commands.join(" and ")
 }
 
 /// Fails if an undo has stopped halfway. Such a directory is a mix of two states, which may well look healthy.
 pub(super) fn refuse_if_interrupted(journal: &Journal) -> Result<(), Failure> {
-    if journal.undo.as_ref().is_some_and(|record| record.is_begun) {
+    if journal.is_undoing() {
         let undo = undo_command(&journal.folder);
         let why = format!("an undo was interrupted; start no agent, and run `{undo}` again");
         return Err(Failure::new(why));

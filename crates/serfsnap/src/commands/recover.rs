@@ -3,6 +3,8 @@
 //! 1. Nothing changes before every directory is locked and has a journal and copies of the files that will change.
 //! 2. The steps follow. Each can be repeated, so after a crash the journals give the same plan, and it runs again.
 //! 3. The journals are marked as finished.
+//!
+//! If other servers have changed since a crash, that plan is gone. Its changes are then undone before the copies are made.
 
 mod undo;
 
@@ -19,6 +21,7 @@ use serfsnap_analysis::recovery::{AddressWarning, Case, gather, progress, snapsh
 use serfsnap_files::failure::{CODE, Failure, Outcome, printed};
 use serfsnap_files::output::format::Format;
 use serfsnap_files::output::stdio::{Out, print_error};
+use serfsnap_files::system::files::canonicalize;
 use serfsnap_files::write::{DataDirectory, refuse_if_open};
 
 use crate::case_flags::Arguments;
@@ -30,7 +33,8 @@ use crate::case_output::{self, json};
 /// After a deleted raft.db or raft/wal, it lowers the term of the snapshot on which the writes since then rest.
 /// With --any-order, it empties every stale log, so that the servers may then start in any order.
 /// It never writes into an existing log of Raft and deletes nothing: old files go to serfsnap-recover/ in the data directory,
-/// from where --undo restores them; if that would lose writes, it asks for --give-up-writes. After an interruption, run the same command again.
+/// from where --undo restores them; if that would lose writes, it asks for --give-up-writes. After an interruption, run the same command again,
+/// with new facts if a server has started since.
 /// For servers on several machines, copy the output of `serfsnap facts` of all of them to each, and run the same
 /// command on each before you start any. Facts that no longer match the directory are refused.
 /// Without --yes, the command only shows the plan, and exits 1 if it would change a file.
@@ -122,7 +126,12 @@ struct Begun<'a> {
 /// Does the steps of this machine in the three phases that the head of this file lists. Returns the folders with the
 /// old files.
 fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure> {
-    let locked = lock_all(case, assume_stopped)?;
+    let mut locked = lock_all(case, assume_stopped)?;
+    for Locked { agent, path, directory } in &mut locked {
+        if let Some(journal) = superseded(case, *agent) {
+            undo::roll_back(journal, path, directory)?;
+        }
+    }
     let begun = begin_all(case, locked)?;
     apply_all(case, &begun)?;
     let mut undo = finished_folders(case);
@@ -150,7 +159,12 @@ fn lock_all(case: &Case, assume_stopped: bool) -> Result<Vec<Locked<'_>>, Failur
             None => has_steps || (changes_files && given.facts.is_server),
         };
         if has_work {
-            let directory = DataDirectory::lock(path, actions(case, agent))?;
+            // An undo compares the targets of links with the path, which must therefore have none itself.
+            let place = match superseded(case, agent) {
+                Some(_) => canonicalize(path).map_err(|error| Failure::at(path, error))?,
+                None => path.clone(),
+            };
+            let directory = DataDirectory::lock(&place, actions(case, agent))?;
             locked.push(Locked { agent, path, directory });
         }
     }
@@ -248,6 +262,11 @@ fn begin(case: &Case, agent: usize, directory: &mut DataDirectory) -> Result<Jou
     };
     directory.begin(actions(case, agent), &files, &journal.to_bytes(&case.lists)?)?;
     Ok(journal)
+}
+
+/// Returns the interrupted recovery of an agent that this plan replaces.
+fn superseded(case: &Case, agent: usize) -> Option<&Journal> {
+    case.superseded.iter().find(|(own, _)| *own == agent).map(|(_, journal)| journal)
 }
 
 /// Returns the changes that this run makes to an agent.

@@ -78,6 +78,34 @@ pub(super) fn run(given: &Path, args: &Args) -> Outcome {
     say(args, &text, true)
 }
 
+/// Undoes an interrupted recovery of a locked directory whose server has not run since, to make way for another plan.
+pub(super) fn roll_back(
+    journal: &Journal,
+    path: &Path,
+    directory: &mut DataDirectory,
+) -> Result<(), Failure> {
+    let failed = |why: Cause| {
+        Failure::at(&journal.folder, why).context("this interrupted recovery cannot be undone")
+    };
+    let folder = canonicalize(&journal.folder).map_err(|error| failed(error.into()))?;
+    directory.resume(&folder);
+    // The journal in the plan may lack the long lists of nodes.
+    let stored =
+        Journal::newest(path)?.filter(|it| it.folder == journal.folder && it.after.is_none());
+    let stored =
+        stored.ok_or_else(|| failed("another command has changed it; run this again".into()))?;
+    let record = stored.undo.as_ref().ok_or_else(|| failed("it lists no old files".into()))?;
+    let now = present_facts(path).map_err(failed)?;
+    let is_complete = check_copies(&stored, record, directory).map_err(failed)?;
+    put_back(&Undo { journal: &stored, record, path, now: &now, is_complete }, directory)?;
+    if present_facts(path).map_err(failed)?.raft != stored.before.raft {
+        let why =
+            "an interrupted recovery is now undone, but something else has changed the log since";
+        return Err(Failure::at(path, why).advice("run `serfsnap facts` again on every machine"));
+    }
+    Ok(())
+}
+
 /// Returns whether the folder has every old file. Fails if one is missing for good, or must not be put back.
 fn check_copies(
     journal: &Journal,

@@ -1,5 +1,7 @@
 //! `doctor` and `recover` on a real kernel: crashes and errors at every change, locks, owners, and the usual places.
 
+mod boots;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
