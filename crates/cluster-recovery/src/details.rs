@@ -10,7 +10,7 @@ mod raft;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::config::{ConfigDetails, UnreadConfig};
+pub use self::config::{ConfigDetails, ConfigFiles, UnreadConfig};
 pub use self::file_access::{ClientState, Owners, ReadOnly, Unusable};
 pub use self::gossip::{AppliedMap, GossipDetails};
 pub use self::keys::{KeysInRaft, Keystore, OutsideKeyring};
@@ -18,6 +18,7 @@ pub use self::raft::{
     Ballot, Emptied, Entries, Hole, LostHeader, Oversized, RaftDetails, Reading, Restart, Snapshot,
     TermHead, WalFaults,
 };
+use crate::facts::is_default;
 
 /// Further facts of an agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +43,9 @@ pub struct Details {
     pub read_only: Option<ReadOnly>,
     /// A configuration that was found but not read, which the caller fills in.
     pub unread_config: Option<UnreadConfig>,
+    /// The files of the configuration, which the caller fills in.
+    #[serde(skip_serializing_if = "is_default")]
+    pub config_files: ConfigFiles,
 }
 
 impl Details {

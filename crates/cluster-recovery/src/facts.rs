@@ -193,7 +193,7 @@ impl Facts {
     /// Returns whether both describe the same files, in the same edition.
     ///
     /// What a recovery has noted of names and addresses is no difference. Neither is a read-only mount that the
-    /// configuration does not name, such as that of a helper container.
+    /// configuration does not name, such as that of a helper container, nor are the paths of the same settings.
     #[must_use]
     pub fn matches(&self, other: &Self) -> bool {
         self == other || self.comparable() == other.comparable()
@@ -204,6 +204,8 @@ impl Facts {
         let mut facts = self.clone();
         facts.details.gossip.applied_map = None;
         facts.details.gossip.server_names.clear();
+        facts.details.config_files.read.clear();
+        facts.details.config_files.arguments.clear();
         facts.details.read_only.take_if(|found| !found.is_configured);
         facts
     }
@@ -234,6 +236,12 @@ impl Product {
         self.choose("serf/local.snapshot", "serf/snapshot")
     }
 
+    /// Returns the datacenter of Consul or the region of Nomad for an agent that sets none.
+    #[must_use]
+    pub const fn default_datacenter(self) -> &'static str {
+        self.choose("dc1", "global")
+    }
+
     pub(crate) const fn keyring(self) -> &'static str {
         self.choose("serf/local.keyring", "serf.keyring")
     }
@@ -254,7 +262,7 @@ impl Product {
     }
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 

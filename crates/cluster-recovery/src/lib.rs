@@ -47,9 +47,9 @@ mod plan;
 pub mod read;
 
 pub use crate::details::{
-    AppliedMap, Ballot, ClientState, ConfigDetails, Details, Emptied, Entries, GossipDetails, Hole,
-    KeysInRaft, Keystore, LostHeader, OutsideKeyring, Oversized, Owners, RaftDetails, ReadOnly,
-    Reading, Restart, Snapshot, TermHead, UnreadConfig, Unusable, WalFaults,
+    AppliedMap, Ballot, ClientState, ConfigDetails, ConfigFiles, Details, Emptied, Entries,
+    GossipDetails, Hole, KeysInRaft, Keystore, LostHeader, OutsideKeyring, Oversized, Owners,
+    RaftDetails, ReadOnly, Reading, Restart, Snapshot, TermHead, UnreadConfig, Unusable, WalFaults,
 };
 pub use crate::empty_log::empty_log;
 pub use crate::facts::{

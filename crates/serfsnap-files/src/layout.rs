@@ -60,6 +60,8 @@ pub const USUAL_DIRECTORIES: [&str; 6] = {
     let ([a, b], [c, d, e]) = (CONSUL_DIRECTORIES, NOMAD_DIRECTORIES);
     [a, b, CONTAINER_DIRECTORY, c, d, e]
 };
+/// The folder in which Ansible's role and Puppet's module put the configuration of Consul.
+pub const MANAGED_CONSUL_CONFIG: &str = "/etc/consul";
 /// The data directory of Consul's container image.
 pub const CONTAINER_DIRECTORY: &str = "/consul/data";
 const CONSUL_DIRECTORIES: [&str; 2] = ["/opt/consul", "/var/lib/consul"];

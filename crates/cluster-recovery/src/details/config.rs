@@ -43,6 +43,36 @@ pub struct ConfigDetails {
     /// The entries of `start_join`, of which one must answer, or the agent exits.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub start_join: Vec<String>,
+    /// The settings that Nomad 2.1 knows only in the block `server_join`, and that are outside of it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed_settings: Vec<String>,
+}
+
+/// The files from which a configuration was read, and how certain it is that the agent loads them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ConfigFiles {
+    /// The absolute paths of the files, in the order in which they were read.
+    pub read: Vec<String>,
+    /// The absolute paths of the files and folders that the operator has named. Without any, the files are a guess.
+    pub arguments: Vec<String>,
+    /// The path, line and fault of each file beside them that the agent would refuse, and that it may not load.
+    pub left_out: Vec<String>,
+    /// The files of another configuration for the same directory, which sets another datacenter or region.
+    pub rival: Vec<String>,
+    /// Whether the files are a guess, and set neither `data_dir` nor the agent's role, as services do not.
+    ///
+    /// The agent's own settings are then in flags or other files, so a missing setting does not mean its default.
+    pub is_fragment: bool,
+}
+
+impl ConfigFiles {
+    /// Returns whether the operator must say which files the agent loads.
+    #[must_use]
+    pub const fn is_in_doubt(&self) -> bool {
+        !self.left_out.is_empty() || !self.rival.is_empty()
+    }
 }
 
 /// A configuration of an agent that has a syntax error, or that cannot be read.

@@ -1,6 +1,6 @@
 //! Lists what an agent loads at its start, and checks what no other stage does.
 
-mod configuration;
+pub(super) mod configuration;
 mod datacenter;
 pub(super) mod start_join;
 mod storage;
@@ -86,6 +86,8 @@ enum Access {
 pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     configuration::report(draft);
     storage::report(draft);
+    configuration::warn_of_removed_settings(draft);
+    configuration::require_certain(draft)?;
     product(draft)?;
     storage::check(draft)?;
     datacenter::check(draft)

@@ -7,6 +7,7 @@ use super::Settings;
 use super::directory::fingerprint;
 use super::hcl::integer;
 use super::setting_types::switch;
+use super::setting_values::duration;
 use crate::details::ConfigDetails;
 use crate::facts::{Config, Product};
 use crate::log::Store;
@@ -24,6 +25,16 @@ impl Settings {
         let usual = self.text("data_dir").map(|top| Path::new(top).join("server"));
         let own = self.value(Product::Nomad, "server.data_dir")?;
         (usual.as_deref() != Some(Path::new(own)) && self.is_server() != Some(false)).then_some(own)
+    }
+
+    /// Returns whether the settings are those of an agent, and more than its services or the file of a package.
+    #[must_use]
+    pub fn describes_agent(&self) -> bool {
+        let has = |keys: &[&str]| keys.iter().any(|key| self.text(key).is_some());
+        // A client of Consul needs no setting for its role.
+        let of_client = ["node_name", "bind_addr", "advertise_addr", "retry_join"];
+        has(&["server", "server.enabled", "client.enabled"])
+            || (has(&["data_dir"]) && has(&of_client))
     }
 
     /// Returns the product, if a setting shows it.
@@ -55,7 +66,7 @@ impl Settings {
         // Both products give Raft the host of gossip.
         let rpc =
             gossip.and_then(|gossip| Some(SocketAddr::new(gossip.ip(), self.rpc_port(product)?)));
-        let max_age = self.text("server_rejoin_age_max").map(humantime::parse_duration);
+        let max_age = self.text("server_rejoin_age_max").and_then(duration);
         let (retry_join, mut details) = self.seeds(product, self.details(product));
         let expected = self.value(product, &own("bootstrap_expect"));
         details.bootstrap_expect = if is_on("bootstrap") {
@@ -72,7 +83,7 @@ impl Settings {
             rejoin_after_leave: is_on("rejoin_after_leave"),
             key: self.value(product, &own("encrypt")).and_then(fingerprint),
             bootstraps_alone: details.bootstrap_expect == Some(1),
-            max_age_seconds: max_age.and_then(Result::ok).map(|age| age.as_secs()),
+            max_age_seconds: max_age.map(|age| age.as_secs()),
             details,
         }
     }
@@ -87,7 +98,10 @@ impl Settings {
         let common =
             ConfigDetails { store, refused: self.refusal(product), ..ConfigDetails::default() };
         if product == Product::Nomad {
+            let removed = ["retry_join", "start_join", "retry_max", "retry_interval"];
+            let removed = removed.into_iter().map(|key| format!("server.{key}"));
             return ConfigDetails {
+                removed_settings: removed.filter(|key| self.text(key).is_some()).collect(),
                 datacenter: self.value(product, "region").map(Into::into),
                 ignores_client_state: self.switch(product, "client.enabled") == Some(false)
                     || self.value(product, "client.state_dir").is_some(),

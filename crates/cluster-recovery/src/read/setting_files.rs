@@ -42,7 +42,8 @@ pub(super) fn load(path: &Path) -> Vec<Loaded> {
     loaded
 }
 
-fn paths(path: &Path) -> io::Result<Vec<PathBuf>> {
+/// Returns the file itself, or the configuration files of a folder in lexical order.
+pub(super) fn paths(path: &Path) -> io::Result<Vec<PathBuf>> {
     if !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }

@@ -1,6 +1,7 @@
 //! Checks the values that count after all files of a configuration are merged. Only those that a plan uses are checked.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use super::Settings;
 use super::directory::base64;
@@ -13,6 +14,9 @@ type Rule = (&'static str, fn(&str) -> bool, &'static str);
 const KEY: &str = "is not base64, so the key may be cut";
 const PORT: &str = "must be at most 65535";
 const ABSOLUTE: &str = "must be an absolute path";
+const BACKEND: &str = "must be `boltdb` or `wal`";
+/// The lowest `server_rejoin_age_max` with which Consul starts.
+const MIN_AGE: Duration = Duration::from_secs(6 * 3600);
 
 const OF_CONSUL: &[Rule] = &[
     ("datacenter", is_datacenter, "must consist of letters, digits, `-` and `_`"),
@@ -26,6 +30,9 @@ const OF_CONSUL: &[Rule] = &[
     ("ports.serf_lan", is_port, PORT),
     ("ports.serf_wan", is_port, PORT),
     ("server_rejoin_age_max", is_duration, "must be a duration such as `168h`, without days"),
+    ("server_rejoin_age_max", is_long_enough, "must be at least `6h`"),
+    // Newer versions have a name for their default, too.
+    ("raft_logstore.backend", |name| is_backend(name) || name == "default", BACKEND),
 ];
 
 const OF_NOMAD: &[Rule] = &[
@@ -34,11 +41,16 @@ const OF_NOMAD: &[Rule] = &[
     ("server.encrypt", |key| base64(key).is_some(), KEY),
 ];
 
+/// The values that Nomad checks only when it opens Raft.
+const OF_NOMAD_SERVER: &[Rule] = &[("server.raft_logstore.backend", is_backend, BACKEND)];
+
 impl Settings {
     /// Returns the first value that an agent of this product refuses, with its file and line.
     pub(super) fn wrong_value(&self, product: Product) -> Option<String> {
         let value = |key| product.choose(self.text(key), self.value(Nomad, key));
-        let mut rules = product.choose(OF_CONSUL, OF_NOMAD).iter();
+        let opens_raft = product == Nomad && self.is_server() != Some(false);
+        let of_server = OF_NOMAD_SERVER.iter().filter(|_| opens_raft);
+        let mut rules = product.choose(OF_CONSUL, OF_NOMAD).iter().chain(of_server);
         let broken = rules.find(|(key, is_valid, _)| value(key).is_some_and(|it| !is_valid(it)));
         let (key, needed) = broken
             .map(|(key, _, needed)| (*key, *needed))
@@ -71,6 +83,10 @@ fn is_datacenter(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
 }
 
+fn is_backend(name: &str) -> bool {
+    ["boltdb", "wal"].contains(&name)
+}
+
 fn is_port(number: &str) -> bool {
     integer(number).is_none_or(|port| port <= u16::MAX.into())
 }
@@ -98,7 +114,16 @@ fn is_advertised(text: &str) -> bool {
 fn is_duration(text: &str) -> bool {
     let mut units = text.split(|c: char| c.is_ascii_digit() || ".+-".contains(c));
     let is_unit = |unit| ["", "ns", "us", "µs", "ms", "s", "m", "h"].contains(&unit);
-    ["", "0"].contains(&text) || (text.ends_with(['s', 'm', 'h']) && units.all(is_unit))
+    text == "0" || (text.ends_with(['s', 'm', 'h']) && units.all(is_unit))
+}
+
+fn is_long_enough(text: &str) -> bool {
+    duration(text).is_some_and(|age| age >= MIN_AGE)
+}
+
+/// Returns the value of a positive duration of Go, which may have a sign, and may begin with its decimal point.
+pub(super) fn duration(text: &str) -> Option<Duration> {
+    humantime::parse_duration(&format!("0{}", text.trim_start_matches('+'))).ok()
 }
 
 /// Returns whether a path is absolute on Unix or on Windows. The facts may be gathered from a copy on the other system.

@@ -9,7 +9,7 @@ use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use serde::de::IgnoredAny;
 
 use super::hcl::{self, Document, Node, Value};
-use super::setting_files::{MAX_FILE_BYTES, load};
+use super::setting_files::{self, MAX_FILE_BYTES, load};
 use super::setting_types::{Decoder, MERGED_BLOCKS};
 use crate::facts::Product;
 
@@ -17,6 +17,8 @@ use crate::facts::Product;
 const MAX_STORED_BYTES: usize = 16 << 20;
 /// The memory that a value needs beside its text and its key, at most.
 const OVERHEAD_BYTES: usize = 192;
+/// The block that a later file of Nomad replaces as a whole, in place of merging its settings.
+const REPLACED_BLOCK: &str = "server.raft_logstore";
 const TOO_LARGE: &str = "the file is larger than 1 MiB";
 /// Both agents exit at such a file. Only little-endian JSON without a byte order mark counts as empty for Nomad.
 const UTF16: &str = "the file is in UTF-16, which the agent cannot read; save it as UTF-8";
@@ -109,6 +111,12 @@ impl Settings {
         Ok(settings)
     }
 
+    /// Returns the files that [`read`](Self::read) opens for these paths, without those of a folder that cannot be listed.
+    #[must_use]
+    pub fn files(paths: &[PathBuf]) -> Vec<PathBuf> {
+        paths.iter().flat_map(|path| setting_files::paths(path).unwrap_or_default()).collect()
+    }
+
     /// Returns the [`data_dir`](Self::data_dir) of a configuration that the agent refuses, if it shows one.
     ///
     /// It passes over the faults. If they hide the setting, it looks for a line with its name.
@@ -189,6 +197,9 @@ impl Settings {
             }
             let key = format!("{outer}{dot}{}", name.to_ascii_lowercase());
             if let Value::List(nodes) | Value::Block(nodes) = value {
+                if key == REPLACED_BLOCK {
+                    self.forget_backend(file);
+                }
                 self.store(nodes, &key, file)?;
             } else if let Some(text) = text {
                 let values = self.values.entry(key).or_default();
@@ -201,6 +212,15 @@ impl Settings {
             }
         }
         Ok(())
+    }
+
+    /// Drops the backend that an earlier file has set. No other setting of [`REPLACED_BLOCK`] matters for a plan.
+    fn forget_backend(&mut self, file: &Arc<str>) {
+        let key = format!("{REPLACED_BLOCK}.backend");
+        let place = self.values.get(&key).and_then(|values| values.places.first());
+        if place.is_some_and(|place| !Arc::ptr_eq(&place.file, file)) {
+            self.values.remove(&key);
+        }
     }
 
     /// Returns whether no file has a value.

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::read::{self, Settings, SettingsError};
-use cluster_recovery::{Keyring, Metadata, PeersFile};
+use cluster_recovery::{Keyring, Metadata, PeersFile, Store};
 
 const PREFIX: &str = "telemetry.prefix_filter";
 const NAME: &str = "telemetry.circonus_check_display_name";
@@ -101,7 +101,28 @@ fn a_refusal_has_the_line_but_no_value() {
     check(Consul, b"\n\n# M\xFCnchen", Some("line 3: the line is not in UTF-8"));
     check(Consul, b"a = [1,\n2 3]", Some("line 2: the values of a list need commas"));
     check(Consul, b"server_rejoin_age_max = \"7d\"", Some("line 1: `server_rejoin_age_max` must"));
-    check(Consul, b"server_rejoin_age_max = \"1.5h30m\"", None);
+    for age in ["6h", "5.5h30m", "+360m", "21600000000000ns"] {
+        check(Consul, format!("server_rejoin_age_max = {age:?}").as_bytes(), None);
+    }
+    for age in ["", "0", "0s", "-168h", "1.5h30m", "5h59m59.9s", ".5h", "+1h", "7µs"] {
+        let text = format!("server_rejoin_age_max = {age:?}");
+        check(Consul, text.as_bytes(), Some("line 1: `server_rejoin_age_max` must"));
+    }
+    for (product, role, backend, is_valid) in [
+        (Consul, "", "boltdb", true),
+        (Consul, "", "default", true),
+        (Consul, "", "secret", false),
+        (Consul, "", "", false),
+        (Nomad, "server {}", "", true),
+        (Nomad, "server {}", "wal", true),
+        (Nomad, "server {}", "WAL", false),
+        (Nomad, "server {}", "default", false),
+        (Nomad, "server { enabled = false }", "bolt", true),
+    ] {
+        let block = if product == Nomad { "server" } else { "" };
+        let text = format!("{block} raft_logstore {{ backend = {backend:?} }}\n{role}");
+        check(product, text.as_bytes(), (!is_valid).then_some("line 1: `"));
+    }
     check(
         Nomad,
         b"secret = 1\nsecret = 1",
@@ -233,6 +254,21 @@ fn files_are_merged_as_each_product_does() {
     .config(Consul);
     assert_eq!(consul.retry_join, ["[::1]:8301", "[::2]:8301"]);
     assert!(!consul.rejoin_after_leave);
+}
+
+#[test]
+fn a_later_block_for_the_log_store_replaces_that_of_nomad_and_adds_to_that_of_consul() {
+    for (later, of_nomad, of_consul) in [
+        ("other = 1", Some(Store::Wal), Some(Store::Wal)),
+        ("raft_logstore {}", None, Some(Store::Wal)),
+        ("raft_logstore { verification { enabled = true } }", None, Some(Store::Wal)),
+        (r#"raft_logstore { backend = "boltdb" }"#, Some(Store::Bolt), Some(Store::Bolt)),
+    ] {
+        let files = [r#"raft_logstore { backend = "wal" }"#, later];
+        assert_eq!(merged(&files).config(Consul).details.store, of_consul, "{later}");
+        let [first, second] = files.map(|text| format!("server {{ {text} }}"));
+        assert_eq!(merged(&[&first, &second]).config(Nomad).details.store, of_nomad, "{later}");
+    }
 }
 
 #[test]

@@ -195,7 +195,10 @@ fn a_server_keeps_its_data_only_in_the_datacenter_or_region_of_that_data() {
             servers.configs = [(); 3].map(|()| config.clone());
             let refusal = servers.plan().why().unwrap();
             assert!(refusal.contains(&format!("{key} {default} {source}")), "{refusal}");
-            assert!(refusal.contains("returning server") && !refusal.contains("snapshot"));
+            assert!(refusal.contains("--config") && !refusal.contains("snapshot"), "{refusal}");
+            assert!(refusal.contains("as s1.eu, s2.eu and s3.eu"), "{refusal}");
+            // Only a setting that was read is a reason to give up data.
+            assert_eq!(refusal.contains("returning server"), source != "by default", "{refusal}");
             let setting = refusal.split('`').nth(1).unwrap();
             servers.configs = [(); 3].map(|()| setting.to_owned());
             servers.check(&[]);
@@ -208,6 +211,38 @@ fn a_server_keeps_its_data_only_in_the_datacenter_or_region_of_that_data() {
         assert!(plan(&facts).why().unwrap().contains("as s1.us"));
         (facts[0].raft, facts[0].id) = (Raft::Empty, None);
         assert_eq!(plan(&facts).refusal, None);
+    }
+}
+
+#[test]
+fn a_refusal_for_a_setting_names_all_its_servers_and_their_files() {
+    for setting in ["region = \"east\"", "server raft_logstore { backend = \"wal\" }"] {
+        let mut servers = Servers::new(Nomad);
+        servers.configs = [setting, "region = \"global\"", setting].map(String::from);
+        let mut facts = servers.facts();
+        for (facts, name) in facts.iter_mut().zip(ALL) {
+            facts.details.config_files.read = vec![format!("/etc/{name}.hcl")];
+        }
+        let refusal = plan(&facts).refusal.unwrap().text;
+        for piece in ["s1.global", "s3.global", "/etc/s1.hcl and /etc/s3.hcl", "--config"] {
+            assert!(refusal.contains(piece) && !refusal.contains("s2"), "{refusal}");
+        }
+    }
+}
+
+#[test]
+fn a_setting_that_the_newest_nomad_lacks_gets_a_warning() {
+    for setting in
+        ["retry_join = [\"10.0.1.12\"]", "start_join = [\"10.0.1.11:4648\"]", "retry_max = 3"]
+    {
+        let warns = |config: String| {
+            let mut servers = Servers::new(Nomad);
+            servers.configs[0] = config;
+            servers.check(&[]);
+            servers.plan().warnings.concat().contains("`server_join`")
+        };
+        assert!(warns(format!("server {{ {setting} }}")), "{setting}");
+        assert!(!warns(format!("server server_join {{ {setting} }}")), "{setting}");
     }
 }
 

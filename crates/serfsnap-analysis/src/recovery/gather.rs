@@ -17,9 +17,10 @@ use serde_json::Value;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::lists::facts;
 use serfsnap_files::locate::{self, Agents};
-use serfsnap_files::output::escape::shown_path;
+use serfsnap_files::output::escape::{listed, shown_path};
 use serfsnap_files::output::progress::Progress;
 use serfsnap_files::output::time::now;
+use serfsnap_files::shell::Command;
 use serfsnap_files::snapshot::input::not_open;
 use serfsnap_files::system::files::canonicalize;
 use serfsnap_files::{archive, layout, tree};
@@ -239,9 +240,14 @@ impl LocalDirectory {
     ) -> Result<(Option<usize>, NamedAgent), Failure> {
         let (current, others): (Vec<usize>, Vec<usize>) =
             self.candidates.iter().partition(|at| from_files[**at].facts.is_current());
-        let mut recovered = None;
+        let (mut recovered, mut now) = (None, None);
         for at in current {
             let described = &from_files[at];
+            let named = configs.of_facts(&described.facts, &self.path).map_err(|failure| {
+                let context = format!("{} was made with another configuration", described.label);
+                failure.context(context).advice("correct that file, and run `serfsnap facts` again")
+            })?;
+            let configs = named.as_ref().unwrap_or(configs);
             let mut own = directory(&self.path, Some(configs), Some(&described.facts), lists)?;
             // A recovery has changed the directory since, but its journal shows that it began with these facts.
             let begun = own.journal.as_ref().filter(|it| it.before.matches(&described.facts));
@@ -254,6 +260,7 @@ impl LocalDirectory {
                 return Ok((Some(at), own));
             }
             recovered = recovered.or(begun.map(|journal| (&described.label, journal.plan.clone())));
+            now = Some((described, own.facts));
         }
         // Facts of another edition cannot be compared. They stay, so that the plan refuses them as on other machines.
         if let Some(&at) = others.first() {
@@ -271,14 +278,40 @@ impl LocalDirectory {
                 old_facts::ADVICE
             )));
         }
-        let Some(&stale) = self.candidates.last() else {
-            return Ok((None, directory(&self.path, Some(configs), None, lists)?));
+        match now {
+            Some((stale, now)) => Err(self.mismatch(stale, &now)),
+            None => Ok((None, directory(&self.path, Some(configs), None, lists)?)),
+        }
+    }
+
+    /// Returns the failure for `stale` facts of this directory, with the command whose output matches those of `now`.
+    fn mismatch(&self, stale: &NamedAgent, now: &Facts) -> Failure {
+        let files = |facts: &Facts| match facts.details.config_files.read.as_slice() {
+            [] => "no file".to_owned(),
+            read => listed(read.iter().map(shown_path), read.len()),
         };
-        Err(Failure::new(format!(
-            "{}: these facts no longer match {}; run `serfsnap facts` again on every machine",
-            from_files[stale].label,
+        let (then, found) = (&stale.facts.details.config_files, &now.details.config_files);
+        let is_same = stale.facts.config == now.config
+            && (then.is_in_doubt(), then.is_fragment) == (found.is_in_doubt(), found.is_fragment);
+        let cause = if is_same {
+            String::new()
+        } else {
+            let (then, now) = (files(&stale.facts), files(now));
+            format!(
+                ", because their configuration (from {then}) is not the present one (from {now})"
+            )
+        };
+        let add = |command: Command, path: &String| command.option("config", path.as_bytes());
+        let command = found.arguments.iter().fold(Command::new("serfsnap facts"), add);
+        let here = match found.arguments.as_slice() {
+            [] => String::new(),
+            _ => format!(", here as `{}`", command.file(&self.path)),
+        };
+        Failure::new(format!(
+            "{}: these facts no longer match {}{cause}; run `serfsnap facts` again on every machine{here}",
+            stale.label,
             shown_path(&self.path)
-        )))
+        ))
     }
 }
 
@@ -340,6 +373,8 @@ pub fn directory(
     })?;
     (facts.host, facts.directory) = (host()?, absolute(path)?);
     facts.details.unread_config = configs.and_then(|configs| configs.unread(path, facts.product));
+    let files = configs.map(|configs| configs.files(path, facts.product));
+    facts.details.config_files = files.unwrap_or_default();
     facts.details.read_only = read_only(path, settings)?;
     if let Some(earlier) = earlier.filter(|_| settings.is_none()) {
         copy_configuration(earlier, &mut facts);
@@ -373,6 +408,7 @@ pub fn directory(
 
 /// Copies what only the configuration shows into facts that were gathered without it.
 fn copy_configuration(earlier: &Facts, facts: &mut Facts) {
+    facts.details.config_files.clone_from(&earlier.details.config_files);
     if earlier.config.is_none() {
         // A fault that is new makes the earlier facts stale.
         let unread = &mut facts.details.unread_config;

@@ -1,5 +1,7 @@
 //! A plan in words, for the terminal and for `report`.
 
+mod configuration;
+
 use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -196,12 +198,13 @@ pub fn suggestion(case: &Case) -> Section {
     section(&format!("To make the changes{place}"), command.map(Line::from).into_iter().chain(note))
 }
 
-/// Returns the warnings, where else the agents can dial, and what was not checked.
-pub fn limits(case: &Case) -> [Section; 3] {
+/// Returns the warnings, where else the agents can dial, the configurations, and what was not checked.
+pub fn limits(case: &Case) -> [Section; 4] {
     let escaped = |text: &String| shown(text.as_bytes());
     [
         section("Warnings", case.plan.warnings.iter().map(escaped)),
         section("Other addresses that these agents can dial", outside::lines(case)),
+        configuration::files(case),
         section("Not checked", case.plan.not_checked.iter().map(escaped)),
     ]
 }
@@ -217,7 +220,7 @@ pub fn ways_on(case: &Case) -> Vec<Section> {
     }
     let offers = case.offers.iter().map(|offer| section(&offer.condition, offer_lines(offer)));
     let by_hand = offers::restore(plan).map(|fallback| restore(case, fallback));
-    offers.chain(by_hand).chain([fill_in(case)]).collect()
+    offers.chain(by_hand).chain([fill_in(case)]).chain(configuration::confirmations(case)).collect()
 }
 
 /// Says where Raft has each server, and gives the command in which the operator fills in the present addresses.

@@ -1,10 +1,12 @@
 //! Finds data directories and their configurations, on the command line and where packages put them.
 
+mod usual;
+
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use cluster_recovery::read::Settings;
-use cluster_recovery::{Plan, Product, UnreadConfig};
+use cluster_recovery::{ConfigFiles, Facts, Plan, Product, UnreadConfig};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::print_error;
@@ -12,16 +14,26 @@ use serfsnap_files::shell::Command;
 use serfsnap_files::system::arguments::split_at_equals;
 use serfsnap_files::{archive, layout, tree, write};
 
+use self::usual::Guess;
+
 /// The configurations of this machine and of the command line.
 #[derive(Default)]
 pub struct Configs {
     /// Those that were read, each with the directory that it belongs to.
-    read: Vec<(PathBuf, Settings)>,
+    read: Vec<(PathBuf, Config)>,
     /// Those in the usual places that leave `data_dir` to a flag. Each belongs to the directories of its package.
-    of_packages: Vec<(Product, Settings)>,
+    of_packages: Vec<(Product, Config)>,
     unread: Vec<Unread>,
     /// The arguments of `--config`.
     arguments: Vec<OsString>,
+}
+
+/// The settings of one agent, and their files.
+struct Config {
+    settings: Settings,
+    files: ConfigFiles,
+    /// Whether it is probably left over, so that it counts only for a directory without another one.
+    is_spare: bool,
 }
 
 /// What the path of a directory and the configurations say about the machine on which it is.
@@ -76,20 +88,72 @@ impl Configs {
                     ),
                 ));
             }
-            configs.read.push((directory, read(&paths)?));
+            let mut files = ConfigFiles::default();
+            (files.read, files.arguments) = (texts(&Settings::files(&paths)), texts(&paths));
+            configs
+                .read
+                .push((directory, Config { settings: read(&paths)?, files, is_spare: false }));
         }
         if arguments.is_empty() {
             for product in [Product::Consul, Product::Nomad] {
-                layout::usual_configs(product).for_each(|path| configs.add_usual(product, path));
+                for guess in usual::guesses(product) {
+                    configs.add_usual(product, guess);
+                }
             }
         }
         Ok(configs)
     }
 
+    /// Returns the configuration from which `facts --config` has made these facts of a directory.
+    ///
+    /// Returns `None` if they were made without that flag, or if this command has its own for the directory.
+    pub(super) fn of_facts(
+        &self,
+        facts: &Facts,
+        directory: &Path,
+    ) -> Result<Option<Self>, Failure> {
+        let named = &facts.details.config_files.arguments;
+        if named.is_empty() || (!self.arguments.is_empty() && self.of(directory).is_some()) {
+            return Ok(None);
+        }
+        let paths = || named.iter().map(Path::new);
+        // A pipe or a descriptor has other content now. Without any file, the settings in the facts count.
+        let is_stream = |path: &Path| {
+            ["/dev/stdin", "/dev/fd", "/proc"].iter().any(|top| path.starts_with(top))
+                || (path.exists() && !path.is_file() && !path.is_dir())
+        };
+        if paths().any(is_stream) || !paths().any(Path::exists) {
+            return Ok(Some(Self::default()));
+        }
+        Self::new(&paths().map(OsString::from).collect::<Vec<_>>(), &[directory]).map(Some)
+    }
+
     pub(super) fn of(&self, directory: &Path) -> Option<&Settings> {
-        let named = self.read.iter().find(|(own, _)| is_for(own, directory));
-        let of_package = || self.of_packages.iter().find(|(it, _)| is_of_package(*it, directory));
-        named.map(|(_, settings)| settings).or_else(|| Some(&of_package()?.1))
+        Some(&self.candidates(directory).first()?.settings)
+    }
+
+    /// Returns the files of the settings that [`of`](Self::of) returns.
+    pub(super) fn files(&self, directory: &Path, product: Option<Product>) -> ConfigFiles {
+        let candidates = self.candidates(directory);
+        let Some((own, others)) = candidates.split_first() else { return ConfigFiles::default() };
+        let datacenter = |config: &Config| config.settings.config(product?).details.datacenter;
+        let rival = others.iter().find(|other| {
+            let own = datacenter(own).or_else(|| Some(product?.default_datacenter().into()));
+            datacenter(other).is_some_and(|theirs| own != Some(theirs))
+        });
+        let mut files = own.files.clone();
+        files.rival = rival.map(|other| other.files.read.clone()).unwrap_or_default();
+        files
+    }
+
+    /// Returns the configurations that may belong to a directory, the likeliest first.
+    fn candidates(&self, directory: &Path) -> Vec<&Config> {
+        let named = self.read.iter().filter(|(own, _)| is_for(own, directory));
+        let of_package = self.of_packages.iter().filter(|(it, _)| is_of_package(*it, directory));
+        let mut all: Vec<_> =
+            named.map(|(_, config)| config).chain(of_package.map(|(_, config)| config)).collect();
+        all.sort_by_key(|config| config.is_spare);
+        all
     }
 
     /// Returns whether the agent of a directory will run on this machine, with this network.
@@ -98,7 +162,7 @@ impl Configs {
     pub(super) fn place(&self, directory: &Path) -> Place {
         let is = |own: &str| is_for(Path::new(own), directory);
         let has_package = Path::new(layout::package_config(Product::Consul)).exists();
-        let mut configured = self.read.iter().filter_map(|(_, settings)| settings.data_dir());
+        let mut configured = self.read.iter().filter_map(|(_, config)| config.settings.data_dir());
         let mut unread = self.unread.iter().filter_map(|unread| unread.directory.as_deref());
         if is(layout::CONTAINER_DIRECTORY) && !has_package {
             Place::Container
@@ -146,7 +210,7 @@ impl Configs {
 
     /// Returns the `server.data_dir` of an agent, if this directory is its `data_dir` or a copy of that.
     fn server_folder_instead_of(&self, directory: &Path) -> Option<&Path> {
-        self.read.iter().find_map(|(given_for, settings)| {
+        self.read.iter().find_map(|(given_for, Config { settings, .. })| {
             let own = Path::new(settings.separate_server_dir()?);
             let is_top = match settings.text("data_dir") {
                 Some(top) => is_for(Path::new(top), directory),
@@ -217,6 +281,7 @@ impl Configs {
         let configured = self
             .read
             .iter()
+            .filter(|(_, config)| !config.is_spare)
             .map(|(path, _)| path.as_path())
             .chain(unread)
             .filter(|path| is_explicit || path.is_dir());
@@ -235,21 +300,12 @@ impl Configs {
         Ok(found)
     }
 
-    /// Reads a configuration that the command line does not name. It may be that of another agent, so a fault is no error.
-    fn add_usual(&mut self, product: Product, path: &Path) {
-        match Settings::read(&[path.into()]) {
-            Ok(settings) => {
-                let is_refused = settings.refusal(product).is_some();
-                let hidden = || Settings::data_dir_despite_faults(path);
-                let named = settings.data_dir().map(String::from);
-                match named.or_else(|| is_refused.then(hidden)?) {
-                    Some(directory) => self.read.push((directory.into(), settings)),
-                    None if settings.is_empty() && !is_refused => {}
-                    None => self.of_packages.push((product, settings)),
-                }
-            }
-            Err(error) => {
-                let directory = Settings::data_dir_despite_faults(path).map(PathBuf::from);
+    /// Adds a configuration that the command line does not name. It may be that of another agent, so a fault is no error.
+    fn add_usual(&mut self, product: Product, guess: Guess) {
+        match (guess.config, guess.directory) {
+            (Ok(config), Some(directory)) => self.read.push((directory, config)),
+            (Ok(config), None) => self.of_packages.push((product, config)),
+            (Err(error), directory) => {
                 let (fault, stops_agent) = (error.to_string(), error.stops_agent());
                 self.unread.push(Unread { product, directory, fault, stops_agent });
             }
@@ -264,6 +320,12 @@ fn split(argument: &OsStr) -> Option<(&[u8], &Path)> {
 
 fn read(paths: &[PathBuf]) -> Result<Settings, Failure> {
     Settings::read(paths).map_err(Failure::new)
+}
+
+/// Returns paths as the facts have them, so that a command in another working directory finds them.
+fn texts(paths: &[PathBuf]) -> Vec<String> {
+    let absolute = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone());
+    paths.iter().map(|path| absolute(path).to_string_lossy().into_owned()).collect()
 }
 
 fn own_directory(path: &Path) -> Result<PathBuf, Failure> {

@@ -69,6 +69,13 @@ pub(crate) fn run(args: &Args) -> Outcome {
             "{path}: an agent runs here, so `doctor` will refuse these facts; stop it, and run this again"
         ));
     }
+    if facts.details.config_files.is_in_doubt() {
+        let path = shown_path(path);
+        print_error(&format_args!(
+            "{path}: it is unclear which configuration files the agent loads, so `doctor` will refuse these facts; \
+             name the files with --config"
+        ));
+    }
     let document = FactsDocument::new(&facts, given.machine, &lists);
     let mut out = Out::new();
     printed(json::line(&mut out, &document).and_then(|()| out.flush()), 0)

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::draft::{Agent, Draft, listed};
-use super::super::{Action, Kind};
+use super::super::{Action, Kind, Refusal};
+use crate::details::ConfigFiles;
 use crate::facts::host_of;
 
 /// Names the files of the configuration with which an agent would exit.
@@ -32,6 +33,59 @@ pub(super) fn report(draft: &mut Draft<'_>) {
             "a configuration on the machine of {} was not read, and the agent exits if it cannot load it either: \
              {fault}",
             listed(titles)
+        ));
+    }
+}
+
+/// Refuses if the files that were read are a guess, and another guess would give another verdict.
+pub(super) fn require_certain(draft: &Draft<'_>) -> Result<(), Refusal> {
+    let doubtful = || draft.agents.iter().filter(|agent| files_of(agent).is_in_doubt());
+    if doubtful().next().is_none() {
+        return Ok(());
+    }
+    let faults = once_each(doubtful().flat_map(|agent| &files_of(agent).left_out));
+    let rivals = once_each(doubtful().flat_map(|agent| &files_of(agent).rival));
+    let word = draft.product.choose("datacenter", "region");
+    let doubts = [
+        (!faults.is_empty()).then(|| {
+            format!(
+                "an agent exits if it also loads a file with a fault, which you must then correct or move away: {}",
+                listed(faults)
+            )
+        }),
+        (!rivals.is_empty()).then(|| format!("another {word} is set in {}", listed(rivals))),
+    ];
+    Err(Refusal::new(format!(
+        "it is unclear which configuration files count for {}; this rests on {}, but {}; name the files that each \
+         agent loads with --config",
+        listed(doubtful().map(Agent::title)),
+        listed(once_each(doubtful().flat_map(|agent| &files_of(agent).read))),
+        doubts.into_iter().flatten().collect::<Vec<_>>().join(", and ")
+    )))
+}
+
+/// Returns the end of a refusal that rests on the configurations of these agents.
+pub(in crate::plan) fn basis<'a>(agents: impl IntoIterator<Item = &'a Agent<'a>>) -> String {
+    let files = once_each(agents.into_iter().flat_map(|agent| &files_of(agent).read));
+    let read = if files.is_empty() {
+        String::new()
+    } else {
+        format!("this rests on {}, so ", listed(files))
+    };
+    format!("{read}if an agent loads other files, name those with --config")
+}
+
+/// Warns of the settings with which the newest Nomad exits. No file shows the version.
+pub(super) fn warn_of_removed_settings(draft: &mut Draft<'_>) {
+    let removed =
+        |agent: &Agent<'_>| agent.config().map(|config| config.details.removed_settings.clone());
+    let settings: BTreeSet<_> = draft.agents.iter().filter_map(removed).flatten().collect();
+    if !settings.is_empty() {
+        draft.plan.warnings.push(format!(
+            "Nomad 2.1 and later exit with {}, as in the configuration of {}; move each such setting into the block \
+             `server_join` of `server`, which older versions know, too",
+            listed(settings),
+            draft.titles(|agent| removed(agent).is_some_and(|own| !own.is_empty()))
         ));
     }
 }
@@ -86,6 +140,16 @@ pub(super) fn limits(draft: &Draft<'_>) -> Option<String> {
             "names in retry_join of {titles}: they were not resolved, and may lead to the servers"
         )
     })
+}
+
+fn files_of<'a>(agent: &Agent<'a>) -> &'a ConfigFiles {
+    &agent.facts.details.config_files
+}
+
+/// Drops the repetitions, and keeps the order. Most agents have the same paths.
+fn once_each<'a>(texts: impl Iterator<Item = &'a String>) -> Vec<&'a String> {
+    let mut seen = BTreeSet::new();
+    texts.filter(|text| seen.insert(*text)).collect()
 }
 
 /// Returns the only new host whose address ends like the old one, as after the move of a whole network.

@@ -5,41 +5,80 @@
 //! belongs, so no refusal here advises to move a snapshot away.
 
 use super::super::Refusal;
-use super::super::draft::{Agent, Draft};
+use super::super::draft::{Agent, Draft, listed};
+use super::configuration::basis;
 use crate::facts::{Node, Product, Raft, host_of, without_suffix};
+
+/// A server that would take its Raft data to another datacenter.
+struct Move<'d> {
+    agent: &'d Agent<'d>,
+    /// The datacenter in which it would start.
+    new: &'d str,
+    /// The node name that ends in the datacenter of its data.
+    name: &'d str,
+}
 
 /// Refuses if the agents would start in different datacenters or regions, or a server in another one than its data.
 pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), Refusal> {
-    compare(draft)?;
+    compare_with_data(draft)?;
+    compare_with_others(draft)?;
+    warn_of_fragments(draft);
     if draft.product == Product::Nomad {
         (0..draft.agents.len()).for_each(|at| restore_region(draft, at));
     }
     Ok(())
 }
 
-fn compare(draft: &Draft<'_>) -> Result<(), Refusal> {
-    let (product, word) = (draft.product, setting(draft.product));
-    let mut first: Option<(&str, &str)> = None;
-    for (at, agent) in draft.agents.iter().enumerate() {
-        let (title, configured) = (agent.title(), configured(agent, product));
-        let stored = stored_name(draft, at);
+fn compare_with_data(draft: &Draft<'_>) -> Result<(), Refusal> {
+    let moves = draft.agents.iter().enumerate().filter_map(|(at, agent)| {
+        let (new, name) = configured(agent, draft.product).zip(stored_name(draft, at))?;
         // A server without Raft data has nothing that could replace the data of another cluster.
-        if let Some((configured, name)) = configured.zip(stored)
-            && agent.facts.raft != Raft::Empty
-            && !name.strip_suffix(configured).is_some_and(|rest| rest.ends_with('.'))
-        {
-            return Err(Refusal::new(about_move(agent, product, configured, name)));
-        }
-        let Some(own) = configured.or_else(|| suffix(stored?)) else { continue };
-        let (other, theirs) = *first.get_or_insert((title, own));
-        if !may_be_equal(own, theirs) {
-            return Err(Refusal::new(format!(
-                "{other} is in the {word} {theirs}, but {title} in {own}; correct the configuration and add --config, \
-                 or judge each {word} alone"
-            )));
-        }
+        (agent.facts.raft != Raft::Empty && !ends_in(name, new)).then_some(Move {
+            agent,
+            new,
+            name,
+        })
+    });
+    let moves: Vec<_> = moves.collect();
+    if moves.is_empty() { Ok(()) } else { Err(Refusal::new(about_moves(&moves, draft.product))) }
+}
+
+fn compare_with_others(draft: &Draft<'_>) -> Result<(), Refusal> {
+    let known = draft.agents.iter().enumerate().filter_map(|(at, agent)| {
+        Some((configured(agent, draft.product).or_else(|| suffix(stored_name(draft, at)?))?, agent))
+    });
+    let groups = grouped(known, |one, other| may_be_equal(one, other));
+    let [(first, own), others @ ..] = groups.as_slice() else { return Ok(()) };
+    if others.is_empty() {
+        return Ok(());
     }
-    Ok(())
+    let titles = |agents: &[&Agent<'_>]| listed(agents.iter().map(|agent| agent.title()));
+    let others = others.iter().map(|(name, agents)| format!("{} in {name}", titles(agents)));
+    let word = setting(draft.product);
+    Err(Refusal::new(format!(
+        "{} would be in the {word} {first}, but {}; correct the configurations, or judge each {word} alone; {}",
+        titles(own),
+        listed(others),
+        basis(groups.iter().flat_map(|(_, agents)| agents).copied())
+    )))
+}
+
+/// Warns of the servers that need a setting which no file has, if their own configuration was not found.
+fn warn_of_fragments(draft: &mut Draft<'_>) {
+    let default = draft.product.default_datacenter();
+    let unset = draft.agents.iter().enumerate().filter(|(at, agent)| {
+        agent.facts.details.config_files.is_fragment
+            && !is_set(agent)
+            && stored_name(draft, *at).is_some_and(|name| !ends_in(name, default))
+    });
+    let titles = listed(unset.map(|(_, agent)| agent.title()));
+    if !titles.is_empty() {
+        let word = setting(draft.product);
+        draft.plan.warnings.push(format!(
+            "the data of {titles} is not of the {word} {default}, so a flag or a file that was not read must still set \
+             `{word}`; --config names such a file"
+        ));
+    }
 }
 
 /// Names a Nomad server after the region to which its configuration takes it back from a run in another one.
@@ -56,8 +95,22 @@ fn restore_region(draft: &mut Draft<'_>, at: usize) {
 ///
 /// A flag may set another one. The files cannot show that, and for a server a wrong guess can erase a cluster.
 fn configured<'a>(agent: &Agent<'a>, product: Product) -> Option<&'a str> {
-    let default = agent.facts.is_server.then(|| product.choose("dc1", "global"));
-    agent.config()?.details.datacenter.as_deref().or(default)
+    let has_default = agent.facts.is_server && !agent.facts.details.config_files.is_fragment;
+    agent
+        .config()?
+        .details
+        .datacenter
+        .as_deref()
+        .or(has_default.then(|| product.default_datacenter()))
+}
+
+/// Says where the datacenter of [`configured`] comes from.
+fn source(agent: &Agent<'_>) -> &'static str {
+    if is_set(agent) { "by its configuration" } else { "by default" }
+}
+
+fn is_set(agent: &Agent<'_>) -> bool {
+    agent.config().is_some_and(|config| config.details.datacenter.is_some())
 }
 
 /// Returns the name of the agent `at` that ends in the datacenter of its Raft data, if it is a server.
@@ -102,28 +155,73 @@ fn is_at(node: &Node, address: &str) -> bool {
     host_of(&node.address) == host_of(address)
 }
 
-/// Returns the refusal for a server that would start in the datacenter `new`, and whose data is that of the node `name`.
-fn about_move(agent: &Agent<'_>, product: Product, new: &str, name: &str) -> String {
+/// Returns the refusal for servers that would leave the datacenter of their data.
+fn about_moves(moves: &[Move<'_>], product: Product) -> String {
+    let titles = |moves: &[&Move<'_>]| listed(moves.iter().map(|it| it.agent.title()));
+    let alike = grouped(moves.iter().map(|it| ((it.new, source(it.agent)), it)), PartialEq::eq);
+    let faults = alike.iter().map(|((new, source), moves)| {
+        let each = if moves.len() > 1 { "each of " } else { "" };
+        format!(
+            "{each}{} would start in the {} {new} {source}, but has its Raft data as {}",
+            titles(moves),
+            setting(product),
+            listed(moves.iter().map(|it| it.name))
+        )
+    });
+    let cures = grouped(moves.iter().map(|it| (old_setting(it.name, product), it)), PartialEq::eq);
+    let cures = cures
+        .iter()
+        .map(|(old, moves)| format!("{old} into the configuration of {}", titles(moves)));
+    // A default is only assumed, and so is no reason to give up data.
+    let meant: Vec<_> = moves.iter().filter(|it| is_set(it.agent)).collect();
+    let give_up = meant.first().map_or_else(String::new, |first| {
+        let [raft, id] = ["raft", "node-id"].map(|file| first.agent.facts.path(product, file));
+        format!(
+            "; or, to give up the data of {}, add each to the other cluster as a returning server: move {raft} and {id} \
+             away, remove any `bootstrap` or `bootstrap_expect = 1`, and start it when the servers there serve",
+            titles(&meant)
+        )
+    });
+    format!(
+        "{}, and can erase the data of a cluster there; {}; otherwise put {}, also if a flag sets it, and ask again \
+         with new facts{give_up}",
+        faults.collect::<Vec<_>>().join(", and "),
+        basis(moves.iter().map(|it| it.agent)),
+        listed(cures)
+    )
+}
+
+/// Returns the setting for the datacenter in which a node name ends.
+fn old_setting(name: &str, product: Product) -> String {
     let word = setting(product);
-    let is_set = agent.config().is_some_and(|config| config.details.datacenter.is_some());
-    let source = if is_set { "by its configuration" } else { "by default" };
     // Both a node name and a region of Nomad can have dots.
     let is_plain = |old: &&str| {
         (product == Product::Consul || !without_suffix(name).contains('.'))
             && old.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
     };
-    let restored = match suffix(name).filter(is_plain) {
+    match suffix(name).filter(is_plain) {
         Some(old) => format!("`{word} = \"{old}\"`"),
         None => format!("the `{word}` in which that name ends"),
-    };
-    let [raft, id] = ["raft", "node-id"].map(|file| agent.facts.path(product, file));
-    format!(
-        "{} would start in the {word} {new} {source}, but has its Raft data as {name}, and can erase the data of a \
-         cluster in {new}; put {restored} into its configuration, also if a flag sets it, and ask again; or, to give up \
-         its data, add it to {new} as a returning server: move {raft} and {id} away, remove any `bootstrap` or \
-         `bootstrap_expect = 1`, and start it when the servers there serve",
-        agent.title()
-    )
+    }
+}
+
+/// Collects the values of equal keys, in the order of their first appearance.
+fn grouped<K, V>(
+    pairs: impl Iterator<Item = (K, V)>,
+    is_equal: impl Fn(&K, &K) -> bool,
+) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match groups.iter_mut().find(|(other, _)| is_equal(&key, other)) {
+            Some((_, values)) => values.push(value),
+            None => groups.push((key, vec![value])),
+        }
+    }
+    groups
+}
+
+fn ends_in(name: &str, datacenter: &str) -> bool {
+    name.strip_suffix(datacenter).is_some_and(|rest| rest.ends_with('.'))
 }
 
 const fn setting(product: Product) -> &'static str {

@@ -1,7 +1,8 @@
 //! Checks that an agent can open and write its files, although their content may be intact.
 
-use super::super::draft::{Agent, Draft};
+use super::super::draft::{Agent, Draft, listed};
 use super::super::{Action, Kind, Refusal, headers, history};
+use super::configuration::basis;
 use crate::details::{ClientState, Oversized};
 use crate::facts::{Product, Raft};
 use crate::log::Store;
@@ -20,8 +21,8 @@ pub(super) fn report(draft: &mut Draft<'_>) {
 
 /// Refuses servers that would not open their logs, and plans a new log for those that could not add to theirs.
 pub(super) fn check(draft: &mut Draft<'_>) -> Result<(), Refusal> {
+    require_same_log(draft)?;
     for agent in draft.agents.iter().filter(|agent| agent.facts.is_server) {
-        backend(agent, draft.product)?;
         // A recovery may have to copy the file, which would fill the disk.
         if let Some(found) =
             agent.facts.details.raft.oversized.as_ref().filter(|it| is_unmappable(it))
@@ -134,32 +135,49 @@ fn wal_warnings(draft: &mut Draft<'_>, at: usize) {
 }
 
 /// Refuses if a server would not open the log that was read.
+fn require_same_log(draft: &Draft<'_>) -> Result<(), Refusal> {
+    let servers = draft.agents.iter().filter(|agent| agent.facts.is_server);
+    let (agents, faults): (Vec<_>, Vec<_>) = servers
+        .filter_map(|agent| {
+            Some((agent, format!("{} {}", agent.title(), other_log(agent, draft.product)?)))
+        })
+        .unzip();
+    if faults.is_empty() {
+        return Ok(());
+    }
+    Err(Refusal::new(format!(
+        "{}; name the right directory, or correct the configuration; {}",
+        listed(faults),
+        basis(agents)
+    )))
+}
+
+/// Says why a server would not open the log that was read.
 ///
 /// With `boltdb`, which is Nomad's default, it ignores `raft/wal` and begins an empty log. With `wal`, Consul still uses
 /// an existing `raft.db`, but Nomad exits.
-fn backend(agent: &Agent<'_>, product: Product) -> Result<(), Refusal> {
-    let Some(config) = agent.config() else { return Ok(()) };
-    let (title, facts) = (agent.title(), agent.facts);
+fn other_log(agent: &Agent<'_>, product: Product) -> Option<&'static str> {
+    let (config, facts) = (agent.config()?, agent.facts);
     if config.details.outside_keyring.is_some()
         && !facts.is_server_folder
         && facts.raft == Raft::Empty
     {
-        return Err(Refusal::new(format!(
-            "{title} keeps its Raft data in server.data_dir; name that directory"
-        )));
+        return Some("keeps its Raft data in server.data_dir");
     }
     let is_nomad = product == Product::Nomad;
-    let (named, found) = match (config.details.store, facts.log().map(|log| log.store)) {
-        (Some(Store::Bolt), Some(Store::Wal)) => ("boltdb", "raft/wal"),
-        (None, Some(Store::Wal)) if is_nomad => {
-            ("not wal, so Nomad would begin an empty raft.db", "raft/wal")
+    match (config.details.store, facts.log()?.store) {
+        (Some(Store::Bolt), Store::Wal) => {
+            Some("has its log in raft/wal, but its raft_logstore.backend is boltdb")
         }
-        (Some(Store::Wal), Some(Store::Bolt)) if is_nomad => ("wal", "raft/raft.db"),
-        _ => return Ok(()),
-    };
-    Err(Refusal::new(format!(
-        "{title} has its log in {found}, but its raft_logstore.backend is {named}; correct the configuration"
-    )))
+        (None, Store::Wal) if is_nomad => Some(
+            "has its log in raft/wal, but would begin an empty raft.db, because the last block raft_logstore lacks \
+             `backend = \"wal\"`",
+        ),
+        (Some(Store::Wal), Store::Bolt) if is_nomad => {
+            Some("has its log in raft/raft.db, but its raft_logstore.backend is wal")
+        }
+        _ => None,
+    }
 }
 
 /// Sets aside each log to which raft-wal would refuse to append, if another server has all its entries.
