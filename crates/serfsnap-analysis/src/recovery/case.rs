@@ -92,8 +92,8 @@ impl Options {
         let directories: Vec<_> = named.directories.iter().map(PathBuf::as_path).collect();
         let configs = Configs::new(&self.config, &directories)?;
         let cases = self.cases_with(&configs, paths, named, continues);
-        let plans: Vec<_> = cases.iter().flatten().map(|case| &case.plan).collect();
-        configs.warn_of_unread(&plans);
+        let given = cases.iter().flatten().flat_map(|case| &case.given);
+        configs.warn_of_unread(&given.map(|given| &given.facts).collect::<Vec<_>>());
         cases
     }
 

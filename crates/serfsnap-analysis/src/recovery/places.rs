@@ -6,7 +6,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use cluster_recovery::read::Settings;
-use cluster_recovery::{ConfigFiles, Facts, Plan, Product, UnreadConfig};
+use cluster_recovery::{ConfigFiles, Facts, Product, UnreadConfig};
 use serfsnap_files::failure::Failure;
 use serfsnap_files::output::escape::shown_path;
 use serfsnap_files::output::stdio::print_error;
@@ -248,12 +248,11 @@ impl Configs {
         faults.min_by_key(|found| !found.is_fatal)
     }
 
-    /// Prints why each configuration was not read, unless one of the plans already says so.
-    pub fn warn_of_unread(&self, plans: &[&Plan]) {
-        let causes = plans.iter().flat_map(|plan| &plan.causes).map(|cause| &cause.text);
-        let said = causes.chain(plans.iter().flat_map(|plan| &plan.warnings));
+    /// Prints why each configuration was not read, unless it is in these facts, whose plan says so.
+    pub fn warn_of_unread(&self, judged: &[&Facts]) {
+        let said = judged.iter().filter_map(|facts| facts.details.unread_config.as_ref());
         for Unread { fault, .. } in &self.unread {
-            if !said.clone().any(|text| text.contains(fault)) {
+            if said.clone().all(|unread| unread.fault != *fault) {
                 print_error(&format_args!("{fault}; it is not used"));
             }
         }
