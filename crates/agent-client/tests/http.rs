@@ -267,6 +267,17 @@ fn a_password_goes_to_the_own_agent() {
     assert!(!format!("{options:?}").contains("secret"));
 }
 
+#[test]
+fn a_password_in_the_address_is_sent_and_not_shown() {
+    let (addr, request) = server(Reply::Send(http("500 X", "", "")));
+    let options = options(&format!("http://user:s%65cret@{addr}")).basic_auth("other", "word");
+    let error = nomad::Client::new(&options).unwrap().members().unwrap_err().to_string();
+    let request = request.recv_timeout(LONG).unwrap();
+    assert!(request.contains("authorization: Basic dXNlcjpzZWNyZXQ=\r\n"), "{request}");
+    assert!(error.contains(&format!("http://(hidden)@{addr}/")), "{error}");
+    assert!(!format!("{request}{error}{options:?}").contains("cret@"));
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn a_long_list_needs_less_memory_than_its_text() {
@@ -423,7 +434,7 @@ fn unusable_options_are_reported_before_a_request() {
 fn no_token_goes_to_another_server() {
     for group in [Group::Consul("dc1"), Group::Nomad("global")] {
         let (addr, request) = server(Reply::Send(http("500 X", "", "")));
-        let own = options(&format!("127.0.63.9:{}", addr.port())).basic_auth("a", "b");
+        let own = options(&format!("c:d@127.0.63.9:{}", addr.port())).basic_auth("a", "b");
         raft::Client::new(&own).ask_http(addr.ip(), group).unwrap_err();
         let request = request.recv_timeout(LONG).unwrap();
         assert!(

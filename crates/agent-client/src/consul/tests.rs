@@ -31,5 +31,6 @@ fn options_have_the_values_of_the_environment() {
         ("CONSUL_TLS_SERVER_NAME", "name"),
     ];
     check(&tls, "127.0.0.1:8500 tls skip_verify ca=ca cas=cas cert=cert key=key name=name");
+    check(&[("CONSUL_TLS_SERVER_NAME", "name:8501")], "127.0.0.1:8500 name=name");
     check(&[("CONSUL_HTTP_SSL", "yes")], "CONSUL_HTTP_SSL is invalid: expected true or false");
 }

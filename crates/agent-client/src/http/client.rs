@@ -80,7 +80,7 @@ impl Client {
             .timeout_global(Some(options.timeout))
             .build();
         let connections = Counter::default();
-        let mut local_agent = None;
+        let (mut local_agent, credentials) = (None, options.credentials_in_address());
         let (agent, base, shown) = match options.address()? {
             Address::Socket(path) => {
                 let shown = format!("unix://{}", path.display());
@@ -91,7 +91,9 @@ impl Client {
                 )
             }
             Address::Url(uri) => {
-                let shown = uri.to_string().trim_end_matches('/').to_owned();
+                let url = uri.to_string().trim_end_matches('/').to_owned();
+                let user = if credentials.is_some() { format!("{HIDDEN}@") } else { String::new() };
+                let shown = url.replacen("://", &format!("://{user}"), 1);
                 let tcp = || ().chain(TcpConnector::default());
                 if uri.scheme_str() == Some("https") {
                     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
@@ -113,11 +115,12 @@ impl Client {
                     if !options.allows_plain_secrets() {
                         local_agent = Some(agent(OneHost::new(uri.clone()).only_local()));
                     }
-                    (agent(OneHost::new(uri)), shown.clone(), shown)
+                    (agent(OneHost::new(uri)), url, shown)
                 }
             }
         };
-        let (token, basic_auth) = (options.token.clone(), options.basic_auth.clone());
+        let token = options.token.clone();
+        let basic_auth = credentials.or_else(|| options.basic_auth.clone());
         if !token.texts_are(|text| secret(text).is_ok()) {
             return Err(OptionsError::Token);
         }

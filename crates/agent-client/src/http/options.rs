@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::OptionsError;
-use super::address::{Address, Typed};
+use super::address::{Address, Typed, without_port};
 use super::token::{Secret, Token};
 use crate::file::Followed;
 
@@ -43,6 +43,8 @@ pub struct Options {
 
 impl Options {
     /// Creates options for the agent at this address: `host:port`, a URL, or `unix://` and the path of a socket.
+    ///
+    /// A user and a password in the URL replace those of [`basic_auth`](Self::basic_auth).
     #[must_use]
     pub fn new(addr: impl Into<String>) -> Self {
         Self {
@@ -129,10 +131,10 @@ impl Options {
         self
     }
 
-    /// Expects this name in the certificate of the agent, such as `server.dc1.consul`.
+    /// Expects this name in the certificate of the agent, such as `server.dc1.consul`. A port after it is ignored.
     #[must_use]
     pub fn server_name(mut self, name: impl Into<String>) -> Self {
-        self.server_name = Some(name.into());
+        self.server_name = Some(without_port(&name.into()).to_owned());
         self.expects_tls = true;
         self
     }
@@ -205,9 +207,14 @@ impl Options {
         Address::parse(&self.addr.0, self.use_tls)
     }
 
+    /// Returns the `user:password` of the address, if it has one.
+    pub(super) fn credentials_in_address(&self) -> Option<Secret> {
+        self.addr.credentials().map(Secret)
+    }
+
     /// Returns whether a token or a password may go to another host without TLS.
     pub(super) fn allows_plain_secrets(&self) -> bool {
-        self.addr.0.starts_with("http://") && !self.expects_tls
+        self.addr.has_scheme("http") && !self.expects_tls
     }
 
     /// Removes what only the own agent may see.
@@ -222,7 +229,7 @@ impl Options {
         {
             return Ok(self.addr(format!("{scheme}://{}", SocketAddr::new(ip, port))));
         }
-        Err(OptionsError::NoPort(self.addr.0))
+        Err(OptionsError::NoPort(crate::without_secrets(&self.addr.0)))
     }
 
     pub(crate) const fn has_certificates(&self) -> bool {
@@ -277,7 +284,8 @@ impl Variables<'_> {
         options.ca_path = self.path("CAPATH");
         options.client_cert = self.path("CLIENT_CERT").map(Followed::new);
         options.client_key = self.path("CLIENT_KEY").map(Followed::new);
-        options.server_name = self.text("TLS_SERVER_NAME")?;
+        options.server_name =
+            self.text("TLS_SERVER_NAME")?.map(|name| without_port(&name).to_owned());
         if let Some(auth) = self.text("HTTP_AUTH")? {
             let (user, password) = auth.split_once(':').unwrap_or((&auth, ""));
             options = options.basic_auth(user, password);
