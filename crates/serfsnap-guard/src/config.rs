@@ -85,7 +85,7 @@ impl Config {
     pub(crate) fn for_api(&self) -> Options {
         let is_required = match self.product {
             Product::Consul => {
-                self.tls(Port::Https, "verify_incoming") == Some("true")
+                is_true(self.tls(Port::Https, "verify_incoming"))
                     || self.is_on("verify_incoming_https")
             }
             _ => self.is_on("tls.verify_https_client"),
@@ -134,7 +134,7 @@ impl Config {
     }
 
     fn is_on(&self, key: &str) -> bool {
-        self.text(key) == Some("true")
+        is_true(self.text(key))
     }
 
     fn text(&self, key: &str) -> Option<&str> {
@@ -143,6 +143,11 @@ impl Config {
 }
 
 const NO_API: &str = "the agent's configuration switches its HTTP API off: set `ports.http`, because the guard needs it";
+
+/// Returns whether a setting is true. HCL also reads numbers and strings as booleans, in the spellings of Go.
+pub(crate) fn is_true(setting: Option<&str>) -> bool {
+    matches!(setting, Some("true" | "True" | "TRUE" | "t" | "T" | "1"))
+}
 
 /// Returns the URL for one host of a list with spaces, or `None` if all are templates. Loopback is preferred.
 fn url(scheme: &str, hosts: &str, port: u16) -> Option<String> {
@@ -214,6 +219,9 @@ mod tests {
         let nomad = |text, expect| check(Product::Nomad, text, expect);
         nomad("consul { address = \"10.0.0.1:8500\" }", "http://127.0.0.1:4646");
         nomad("bind_addr = \"10.0.0.1\" tls { http = true }", "https://10.0.0.1:4646");
+        nomad("tls { http = \"True\" }", "https://127.0.0.1:4646");
+        nomad("tls { http = 1 }", "https://127.0.0.1:4646");
+        nomad("tls { http = 0 }", "http://127.0.0.1:4646");
         nomad("bind_addr = \"a\" addresses { http = \"b\" } ports { http = 1 }", "http://b:1");
         nomad("bind_addr = \"{{ GetPrivateIP }}\"", "the guard cannot evaluate `bind_addr = ");
     }

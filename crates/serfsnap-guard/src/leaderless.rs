@@ -16,6 +16,7 @@ use serfsnap_files::layout;
 
 use super::agent_info::AgentInfo;
 use super::api::tags;
+use super::config::is_true;
 use super::keys::Keys;
 
 /// A node id has 36 bytes.
@@ -74,7 +75,7 @@ fn configured(config: &Settings) -> AgentInfo {
     let of_server = config.text("server.data_dir").map(PathBuf::from);
     let mut info = AgentInfo::nomad_server(config.text("data_dir").map(Path::new), of_server);
     info.has_acls = true;
-    info.gossip.rejoin_after_leave = config.text("server.rejoin_after_leave") == Some("true");
+    info.gossip.rejoin_after_leave = is_true(config.text("server.rejoin_after_leave"));
     info
 }
 
