@@ -38,6 +38,8 @@ pub struct Answer<M = Member> {
     pub left: Vec<Vec<u8>>,
     /// The names of the other nodes that failed. Serf keeps them for its `reconnect_timeout`.
     pub failed: Vec<Vec<u8>>,
+    /// Serf's Lamport clock for joins and leaves. It is 1 until the first join, and the snapshot keeps it.
+    pub clock: Option<u64>,
 }
 
 /// Returns the members in a decrypted message, each converted as soon as it is decoded.
@@ -46,7 +48,7 @@ pub(crate) fn parse<M>(message: &[u8], convert: impl Fn(Member) -> M) -> Result<
     let Some((&LIST, rest)) = message.split_first() else {
         return Err(Cause::Malformed("it is neither a list of members nor an error"));
     };
-    let List { nodes, mut left, mut known } = message::parse_list(rest)?;
+    let List { nodes, mut left, mut known, clock } = message::parse_list(rest)?;
     let mut members = Vec::new();
     for node in nodes {
         let node = node?;
@@ -54,7 +56,7 @@ pub(crate) fn parse<M>(message: &[u8], convert: impl Fn(Member) -> M) -> Result<
         members.push(convert(Member::new(&node, left.remove(node.name))?));
     }
     let failed = known.difference(&left).map(|name| name.to_vec()).collect();
-    Ok(Answer { members, left: left.iter().map(|name| name.to_vec()).collect(), failed })
+    Ok(Answer { members, left: left.iter().map(|name| name.to_vec()).collect(), failed, clock })
 }
 
 /// Checks that a decrypted message is the answer to a ping.

@@ -70,6 +70,8 @@ pub(crate) struct List<'a, N> {
     pub(crate) left: HashSet<&'a [u8]>,
     /// Names of all nodes that Serf knows, in any state.
     pub(crate) known: HashSet<&'a [u8]>,
+    /// Serf's Lamport clock for joins and leaves.
+    pub(crate) clock: Option<u64>,
 }
 
 /// A member in a list. Go writes an empty list of bytes as nil.
@@ -87,10 +89,11 @@ pub(crate) struct Node<'a> {
     pub(crate) vsn: Option<&'a [u8]>,
 }
 
-/// What Serf adds to a list. Its clocks and events are not needed here.
+/// What Serf adds to a list. Its events and their clocks are not needed here.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct SerfState<'a> {
+    l_time: Option<u64>,
     #[serde(borrow)]
     left_members: Option<Names<'a>>,
     /// The Lamport time of the last join or leave of each node.
@@ -163,7 +166,7 @@ pub(crate) fn parse_list(
     let state = parse_state(state);
     let [left, known] =
         [state.left_members, state.status_l_times].map(|names| names.unwrap_or_default().0);
-    Ok(List { nodes, left, known })
+    Ok(List { nodes, left, known, clock: state.l_time })
 }
 
 /// Returns the state of Serf, which is empty if it is that of another program.

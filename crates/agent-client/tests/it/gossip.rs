@@ -103,6 +103,15 @@ fn members_can_be_converted_while_they_are_decoded() {
 }
 
 #[test]
+fn the_clock_of_an_agent_that_has_met_no_other_is_one() {
+    for (answer, clock) in [(CONSUL, Some(1)), (COMPRESSED, None)] {
+        let agent = Agent::start(&[answer]);
+        assert_eq!(client().ask_with(agent.addr, drop).unwrap().clock, clock);
+        agent.end();
+    }
+}
+
+#[test]
 fn an_agent_is_identified_by_its_own_address() {
     test_support::watch();
     let member = |name: u8, port: u16, state: u8| {
