@@ -12,15 +12,20 @@ use snapshot_engine::Instant;
 
 use self::answers::{Reports, Verified, Welcome};
 use self::joins::Attempt;
+use self::leaving::Leaving;
 use self::lists::{LastList, Lists};
 use self::rate::{Budget, Rate, Role};
 use self::seeds::Seeds;
 use self::targets::{Key, Lane, Targets};
 use crate::raft::Report;
-use crate::{AgentConfig, Files, Members, Notice, OwnList, Reason, Record, Settings, State};
+use crate::rules::lone_clients::Watch;
+use crate::{
+    AgentConfig, Files, Member, Members, Notice, OwnList, Reason, Record, Settings, State,
+};
 
 mod answers;
 mod joins;
+mod leaving;
 mod lists;
 mod pings;
 mod rate;
@@ -85,6 +90,7 @@ pub struct Counts {
     /// The servers that the agent lists as alive, of all datacenters or regions of the pool.
     pub servers_alive: usize,
     /// The missing nodes that answer and are refused, so that an operator must join, stop or forget them.
+    /// Members with a [stale leave](Notice::StaleLeave) count, too.
     ///
     /// A client that sees a server counts none, because it needs none of them and asks them rarely.
     pub blocked: usize,
@@ -113,6 +119,8 @@ pub struct Guard {
     record: Record,
     /// What the host has last said about the files of the agent.
     files: Option<Files>,
+    watch: Watch,
+    leaving: Leaving,
     /// The last complete list of the agent, and when it came.
     list: Option<(Instant, OwnList)>,
     /// The number of alive members in that list.
@@ -177,6 +185,8 @@ enum Asked {
     },
     /// The guarded agent itself, about servers that left.
     Own(Vec<Vec<u8>>),
+    /// A server that is a member, before the agent is announced to it.
+    Colleague(Member),
     /// The answer no longer matters.
     Nothing,
 }
@@ -192,6 +202,8 @@ impl Guard {
             split: Vec::new(),
             record,
             files: None,
+            watch: Watch::default(),
+            leaving: Leaving::default(),
             list: None,
             alive: 0,
             lists: Lists::new(now),
@@ -307,6 +319,9 @@ impl Guard {
                     }
                 }
             }
+            Some(Asked::Colleague(server)) => {
+                self.announce(now, server, &there.unwrap_or_default());
+            }
             Some(Asked::Nothing) | None => {}
         }
     }
@@ -404,12 +419,13 @@ impl Guard {
     /// Returns the numbers of nodes. The time for it does not depend on the number of clients.
     #[must_use]
     pub fn counts(&self) -> Counts {
+        let blocked = self.blocked.len() + self.leaving.stale();
         Counts {
             known: self.record.known(),
             alive: self.alive,
             missing: self.missing.len(),
             servers_alive: self.list().map_or(0, |list| list.members.servers().count()),
-            blocked: if self.rate.role == Role::Client { 0 } else { self.blocked.len() },
+            blocked: if self.rate.role == Role::Client { 0 } else { blocked },
             missing_areas: self.missing_areas.len(),
         }
     }

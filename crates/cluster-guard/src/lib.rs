@@ -59,8 +59,8 @@
 //!
 //! # When clusters can still merge
 //!
-//! A join needs evidence that both sides are one cluster now. Some harmful cases leave none, such as a copied disk whose
-//! original is down, so only different gossip keys keep clusters apart in every case. The page `docs/GUARD.md` of the
+//! A join needs evidence that both sides are one cluster now. Some harmful cases leave none, such as a machine that
+//! was copied with its address, so only different gossip keys keep clusters apart in every case. The page `docs/GUARD.md` of the
 //! project lists these cases.
 //!
 //! # The file

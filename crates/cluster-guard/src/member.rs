@@ -48,9 +48,24 @@ pub struct Members {
     all: Vec<Member>,
     /// The positions of the servers that are alive, so that the rules need not search thousands of clients for them.
     servers: Vec<usize>,
+    /// The Lamport clock of the agent that has answered.
+    clock: Option<u64>,
 }
 
 impl Members {
+    /// Adds Serf's Lamport clock for joins and leaves, which the answer of a gossip port has.
+    ///
+    /// It shows that a lone client has lost its snapshot, as one does that is moved to another cluster.
+    #[must_use]
+    pub fn with_clock(self, clock: Option<u64>) -> Self {
+        Self { clock, ..self }
+    }
+
+    /// Returns whether the agent is known to have met no node since its snapshot was begun. Serf's clock begins at 1.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.clock.is_some_and(|clock| clock <= 1)
+    }
+
     /// Returns the member with this name.
     #[must_use]
     pub fn named(&self, name: &[u8]) -> Option<&Member> {
@@ -92,7 +107,7 @@ impl FromIterator<Member> for Members {
         let is_server = |member: &Member| member.is_server && member.state == State::Alive;
         let servers = all.iter().enumerate().filter(|(_, member)| is_server(member));
         let servers = servers.map(|(position, _)| position).collect();
-        Self { all, servers }
+        Self { all, servers, clock: None }
     }
 }
 

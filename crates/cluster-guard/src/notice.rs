@@ -1,5 +1,6 @@
 //! What the guard reports to the operator.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::net::SocketAddr;
@@ -110,6 +111,13 @@ pub enum Notice {
         /// The names of its failed servers.
         servers: Vec<Vec<u8>>,
     },
+    /// A member runs, but the agent keeps listing it as leaving, because it has heard of an earlier leave or removal.
+    StaleLeave {
+        /// The name of the member.
+        name: Vec<u8>,
+        /// The command that ends this. It must run on the machine of the member.
+        command: String,
+    },
 }
 
 impl fmt::Display for Notice {
@@ -153,6 +161,11 @@ impl fmt::Display for Notice {
                 write!(f, "no server of {} is a member; if it is gone for good, let the guard forget", Shown(area))?;
                 servers.iter().try_for_each(|name| write!(f, " {}", Shown(name)))
             }
+            Self::StaleLeave { name, command } => write!(
+                f,
+                "{0} runs, but the agent keeps listing it as leaving, and a leader admits no such member; run `{command}` on {0}",
+                Shown(name)
+            ),
             Self::Vouched { servers } => {
                 f.write_str("the cluster has new servers:")?;
                 servers.iter().try_for_each(|name| write!(f, " {}", Shown(name)))

@@ -75,6 +75,7 @@ pub fn servers_to_ask(record: &Record, here: &Members, there: &Members) -> Vec<S
 ///   [files](crate::Guard::handle_files) are the same, and if the server that it has asked still lists it.
 /// - If the guarded agent is a server without a leader, it joins clients and other regions only if its missing servers
 ///   show that it is still a peer: all of them answer, or one follows a leader.
+/// - A client without a server joins no minority without a leader that went missing long before the silent others.
 /// - A server on neither side that is no longer a peer may be the other half. A side without servers joins only if
 ///   that server runs, was removed or is listed there as dead, and if the record shows that they have not gone together.
 #[must_use]
@@ -175,6 +176,7 @@ impl<'a> Join<'a> {
             .or_else(|| self.check_address(&reports))
             .or_else(|| self.elsewhere.iter().find_map(absent))
             .or_else(|| self.check_unconfirmed(pool, &reports))
+            .or_else(|| self.check_outlived(&reports))
     }
 
     fn own(&self) -> Option<&'a Member> {

@@ -252,6 +252,11 @@ impl Record {
         self.retention.has_leader = Some(has_leader);
     }
 
+    /// Returns whether the agent has a leader, if the host says it.
+    pub(crate) const fn has_leader(&self) -> Option<bool> {
+        self.retention.has_leader
+    }
+
     /// Records that the guarded agent leaves on purpose, as its snapshot may show before its list does.
     pub(crate) fn leave(&mut self, now: Instant) {
         self.leave = Some(Leave { until: now + LEAVE_TAKES, has_ended: false });

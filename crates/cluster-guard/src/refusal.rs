@@ -127,6 +127,15 @@ pub enum Reason {
     /// The agent may no longer be a Raft peer, and the node is no server of its datacenter or region. Only such a server
     /// can show that the agent was not [left out](Self::LeftOut).
     NoWitness,
+    /// The node is a client that sees no server and has lost its snapshot, so it may have been moved.
+    Blank,
+    /// The node is a client that sees no server, and the guard or its agent was stopped when it went missing.
+    Unwatched,
+    /// The agent is a client without a server. The servers there have no leader, and the others have run on without them.
+    Outlived {
+        /// The name of a server there.
+        server: Vec<u8>,
+    },
 }
 
 impl Reason {
@@ -139,6 +148,8 @@ impl Reason {
                 | Self::NotThere
                 | Self::OtherId
                 | Self::AlreadyMember
+                | Self::Blank
+                | Self::Unwatched
         )
     }
 }
@@ -260,6 +271,13 @@ impl fmt::Display for Reason {
             Self::NewFiles => f.write_str(
                 "the files of this agent are new or unreadable, and no server confirms that it is still a member, so it may have been moved",
             ),
+            Self::Outlived { server } => write!(
+                f,
+                "{} has no leader, and may have been removed, because the other servers have run on without it; the guard waits for one of them",
+                Shown(server)
+            ),
+            Self::Blank => f.write_str("it is a client without a server, and has lost its snapshot, so it may have been moved"),
+            Self::Unwatched => f.write_str("it is a client without a server, and went missing while this guard or its agent was stopped, so it may have been moved"),
             Self::RaftUnknown { server, why } => {
                 write!(f, "a split cannot be ruled out, because the Raft peers of {} are unknown: {why}", Shown(server))
             }

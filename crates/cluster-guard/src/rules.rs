@@ -4,10 +4,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use self::identity::{Identity, anchors, servers_decide, was_member};
+use self::lone_clients::Watch;
 use crate::refusal::{Reason, Refusal};
 use crate::{Encryption, Files, Member, Members, Node, OwnList, Pool, Record, Settings};
 
 mod identity;
+pub(crate) mod lone_clients;
 pub(crate) mod moves;
 mod same_cluster;
 
@@ -34,11 +36,15 @@ pub enum Verdict {
 ///    most known ones, at least two, or the id of the agent if that is a client.
 /// 6. No member is alive both here and there with different ids or addresses. This includes the agent itself, which
 ///    stops clones.
-/// 7. Without a server there, the agent has seen the node from the address that it has now.
+/// 7. Without a server there or here, the agent has seen the other side from the address that it has now.
+///    A [`Guard`](crate::Guard) exempts a client whose address has changed while the guard ran.
 /// 8. If the agent is a client that sees no server, and has [lost its files](crate::Guard::handle_files) since it saw
 ///    the members there, they list it as alive or failed, and it has its old address.
 ///    If it is a server with new files or without the other servers, and there are only clients, they do not list it as left.
-/// 9. The agent does not list the node as alive.
+/// 9. A client of Consul that sees no server has [kept its snapshot](Members::with_clock). A [`Guard`](crate::Guard) also
+///    refuses one that went missing while the guard or its agent was stopped, unless it lists us as failed, or
+///    all servers were down. It accepts a lost snapshot after an outage that has cost its server the snapshot, too.
+/// 10. The agent does not list the node as alive.
 ///
 /// Ids decide what is the same node. In Serf, which has none, names and addresses decide; without encryption that proves
 /// too little, so it needs [`Settings::trust_names`]. A node whose id was never recorded is not joined, but it counts
@@ -54,8 +60,8 @@ pub fn check(
     node: &Node,
     there: &Members,
 ) -> Verdict {
-    let (pool, doubted) = (settings.pool, &BTreeSet::new());
-    let sides = Sides { pool, list, record, there, doubted, files: None };
+    let (pool, doubted, watch) = (settings.pool, &BTreeSet::new(), &Watch::of(record));
+    let sides = Sides { pool, list, record, there, doubted, files: None, watch };
     let is_member = || list.members.named_alive(&node.name).map(|_| Reason::AlreadyMember);
     let reason = (list.own().is_none().then_some(Reason::ListIsCut))
         .or_else(|| has_moved(settings.pool, list, record).then_some(Reason::Moved))
@@ -104,6 +110,7 @@ pub(crate) struct Sides<'a> {
     pub(crate) doubted: &'a BTreeSet<Vec<u8>>,
     /// The files of the agent, if the host reports them.
     pub(crate) files: Option<Files>,
+    pub(crate) watch: &'a Watch,
 }
 
 /// Why the members there count as our cluster.
@@ -118,7 +125,7 @@ pub(crate) enum Trust {
 }
 
 impl<'a> Sides<'a> {
-    /// Checks the rules 3 to 8, for a node that the agent may already list as alive.
+    /// Checks the rules 3 to 9, for a node that the agent may already list as alive.
     pub(crate) fn check_node(self, node: &Node, has_raft_rule: bool) -> Result<Trust, Reason> {
         let itself = self.there.named_alive(&node.name).filter(|member| member.addr == node.addr);
         if Identity::of(self.pool, itself.ok_or(Reason::NotThere)?)
@@ -146,6 +153,8 @@ impl<'a> Sides<'a> {
             return Err(Reason::NewAddress);
         }
         self.check_files()?;
+        self.check_own_address()?;
+        self.check_departure(node)?;
         Ok(if new_areas.is_empty() { Trust::Known } else { Trust::Vouched })
     }
 

@@ -151,11 +151,11 @@ impl Agents for Host {
     }
 
     fn ask(&self, addr: SocketAddr) -> Option<Members> {
-        let gossip::Answer { mut members, left, failed, .. } =
+        let gossip::Answer { mut members, left, failed, clock, .. } =
             self.ask_gossip(addr, |client| client.ask_with(addr, |member| answered(&member)))?;
         members.extend(left.into_iter().map(|name| former(name, State::Left)));
         members.extend(failed.into_iter().map(|name| former(name, State::Failed)));
-        Some(members.into_iter().collect())
+        Some(Members::from_iter(members).with_clock(clock))
     }
 
     fn ping(&self, addr: SocketAddr) -> Option<bool> {

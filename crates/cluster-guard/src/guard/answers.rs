@@ -113,7 +113,8 @@ impl Guard {
         let Verified { key, there, reports, .. } = answer;
         let (_, list) = self.list.as_ref()?;
         let (pool, record) = (self.settings.pool, &self.record);
-        let sides = Sides { pool, list, record, there, doubted: &self.doubted, files: self.files };
+        let (doubted, files, watch) = (&self.doubted, self.files, &self.watch);
+        let sides = Sides { pool, list, record, there, doubted, files, watch };
         let trust = match key {
             Key::Node(name) => self.check_node(sides, record.node(name)?, self.targets.get(key)?),
             Key::Seed(addr) if self.wants_seeds() => self.check_seed(sides, *addr),

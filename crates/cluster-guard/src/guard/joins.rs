@@ -10,8 +10,8 @@ use super::answers::{ANSWER_IS_FRESH, Judgement};
 use super::target::{FIRST_CONFIRMATION, Outcome, Purpose, Target};
 use super::targets::{Key, Lane};
 use super::{Agent, Guard, LastList, Verified, Welcome};
-use crate::Notice;
 use crate::rules::Trust;
+use crate::{Member, Notice};
 
 /// How old the list may be at a join. Another guard may have joined the same node in the meantime.
 const LIST_IS_FRESH: Duration = Duration::from_millis(300);
@@ -27,6 +27,14 @@ pub(super) struct Attempt {
     pub(super) welcome: Welcome,
 }
 
+impl Attempt {
+    /// Returns the join of a node that is a member already.
+    pub(super) fn of_member(Member { name, addr, .. }: Member) -> Self {
+        let welcome = Welcome { servers: Vec::new(), trust: Trust::Known };
+        Self { key: Key::Node(name.clone()), name, addr, welcome }
+    }
+}
+
 impl Guard {
     /// Handles the result of a join. A success does not make the node a member; the next list does.
     pub fn handle_join(&mut self, now: Instant, success: bool) {
@@ -36,6 +44,9 @@ impl Guard {
         let Attempt { key, name, addr, welcome } = attempt;
         self.lists.last = LastList::Awaited;
         self.lists.due = now + self.cut(LIST_AFTER_JOIN);
+        if success {
+            self.leaving.note_join();
+        }
         let Some(target) = self.targets.get_mut(&key) else { return };
         if !success {
             target.report(Notice::JoinFailed { name, addr }, &mut self.notices);

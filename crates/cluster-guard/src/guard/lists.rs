@@ -5,10 +5,12 @@ use core::time::Duration;
 
 use snapshot_engine::{Instant, Now};
 
+use super::leaving::Leaving;
 use super::rate::{Budget, Rate, Role};
 use super::targets::Targets;
 use super::{Agent, Asked, Guard};
 use crate::rules::Trust;
+use crate::rules::lone_clients::Gap;
 use crate::rules::moves::{self, Move};
 use crate::{Files, Node, Notice, OwnList, Record};
 
@@ -127,7 +129,11 @@ impl Guard {
             }
         };
         let was_down = self.lists.last == LastList::Incomplete;
+        let is_snapshot_lost = self.files == Some(Files::SnapshotLost) && !list.has_company();
+        let gap = Gap { was_stopped: self.list.is_none(), was_down, is_snapshot_lost };
+        self.watch.before_update(gap, &list, &self.record);
         self.update_record(now, &list);
+        self.watch.after_update(gap, &list, &self.record);
         self.split.retain(|report| list.members.named_alive(&report.server.name).is_none());
         self.alive = list.members.alive().count();
         let size = u32::try_from(list.members.iter().count()).unwrap_or(u32::MAX);
@@ -140,6 +146,8 @@ impl Guard {
         if was_down && rate.role == Role::Stranded {
             self.restart_search(now.instant);
         }
+        self.report_stale_leaves(now.instant);
+        self.plan_announcement(now.instant);
         self.lists.due = self.next_list(now.instant);
         if let Some(verified) = verified {
             self.join_if_fresh(now.instant, verified);
@@ -203,6 +211,7 @@ impl Guard {
         self.unclear.clear();
         self.unanswered.clear();
         self.questions.values_mut().for_each(|asked| *asked = Asked::Nothing);
+        self.leaving = Leaving::default();
         self.set_aside = true;
         self.notices.push_back(why);
     }

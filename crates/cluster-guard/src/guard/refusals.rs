@@ -79,7 +79,11 @@ impl Guard {
         let (Some(addr), Some(target)) = (self.addr(key), self.targets.get_mut(key)) else {
             return;
         };
-        if reason.is_shared() && self.shared_reasons.len() < SHARED_REASONS {
+        // A client without a server needs none of the others, and may find thousands of them after an outage.
+        let is_shared = reason.is_shared()
+            || self.rate.role == Role::Stranded
+                && matches!(reason, Reason::Blank | Reason::Unwatched);
+        if is_shared && self.shared_reasons.len() < SHARED_REASONS {
             self.shared_reasons.push((key.clone(), reason.clone()));
         }
         let refusal = Refusal::new(self.settings.pool, key.name_in(there), addr, reason);

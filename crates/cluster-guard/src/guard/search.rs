@@ -145,6 +145,9 @@ impl Guard {
             let left = core::mem::take(&mut self.unclear);
             return Some(self.ask(own_addr, Asked::Own(left)));
         }
+        if let Some((addr, asked)) = self.poll_announcement(now) {
+            return Some(self.ask(addr, asked));
+        }
         loop {
             let is_due = |lane: &Lane| self.lane_due(*lane).is_some_and(|due| due <= now);
             let lane = Lane::ALL.into_iter().find(is_due)?;
@@ -166,7 +169,9 @@ impl Guard {
     pub(super) fn next_due(&self) -> Option<Instant> {
         let list = (self.agent == Agent::Idle).then_some(self.lists.due);
         let lanes = Lane::ALL.into_iter().filter(|_| self.may_ask());
-        lanes.filter_map(|lane| self.lane_due(lane)).chain(list).chain(self.seeds_due()).min()
+        let questions = lanes.filter_map(|lane| self.lane_due(lane));
+        let announcement = self.leaving.due.filter(|_| self.may_ask());
+        questions.chain(announcement).chain(list).chain(self.seeds_due()).min()
     }
 
     /// Asks a node again after its back-off, if it is still looked for. A configured address waits for the next round.
@@ -282,7 +287,7 @@ impl Guard {
     }
 
     /// Returns whether a question may start. After a join, the next list may answer it.
-    fn may_ask(&self) -> bool {
+    pub(super) fn may_ask(&self) -> bool {
         !self.is_joining() && self.lists.last == LastList::Complete
     }
 

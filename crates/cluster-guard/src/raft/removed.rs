@@ -100,6 +100,23 @@ impl Join<'_> {
         is_unconfirmed.then_some(Reason::NoWitness)
     }
 
+    /// Refuses a client without a server the join of a few servers that the others have outlived, if none can be asked.
+    ///
+    /// The client may have missed their removal, or a recovery without them. Without a leader, they are of no use to it.
+    pub(super) fn check_outlived(&self, reports: &Reports<'_>) -> Option<Reason> {
+        let first = self.there.servers().next().filter(|_| !self.here.has_servers())?;
+        let seen = |server: &Member| Some(self.record.node(&server.name)?.last_seen.0);
+        let last_seen = self.there.servers().try_fold(0, |last, it| Some(seen(it)?.max(last)))?;
+        let others = || self.elsewhere.iter().filter(|node| node.is_expected());
+        let is_led = |server: &Member| reports.view(server).is_ok_and(|view| view.leader.is_some());
+        let is_outlived = others()
+            .any(|node| node.last_seen.0 > last_seen.saturating_add(DETECTION_SKEW_MS))
+            && others().all(|node| reports.running(node).is_none())
+            && self.there.servers().count() <= others().count()
+            && !self.there.servers().any(is_led);
+        is_outlived.then(|| Reason::Outlived { server: first.name.clone() })
+    }
+
     /// Returns whether the log of the agent is compared with that of a leader. A follower may only lag behind.
     pub(crate) fn meets_leader(&self, reports: &[Report]) -> bool {
         let reports = Reports(reports);

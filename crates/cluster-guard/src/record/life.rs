@@ -81,6 +81,11 @@ impl Record {
         since.inspect(|since| self.life.index_unknown_since = *since).is_some()
     }
 
+    /// Returns whether the agent was ever found to have entries that the leader lacked.
+    pub(crate) const fn was_ahead(&self) -> bool {
+        self.life.ahead_since.0 > 0
+    }
+
     /// Returns a time after which no other node was seen, or `None` if `since` is one. The clock may have gone back.
     fn after_all_seen(&self, since: UnixMillis, now: UnixMillis) -> Option<UnixMillis> {
         let others = self.nodes().filter(|node| self.own() != Some(&node.name));

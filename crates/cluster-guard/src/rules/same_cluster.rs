@@ -83,8 +83,8 @@ impl<'a> Sides<'a> {
             entry.id.is_none() || self.list.own().is_some_and(|own| own.id == entry.id)
         };
         let entry = self.there.named(&self.list.name).filter(is_own);
-        let is_expected = entry
-            .is_some_and(|own| matches!(own.state, State::Alive | State::Failed))
+        let is_expected = self.there.has_servers()
+            && entry.is_some_and(|own| matches!(own.state, State::Alive | State::Failed))
             && self.last_met().is_some_and(|met| met >= self.record.life.address_since);
         let is_dismissed_server = self.pool == Pool::Consul
             && self.list.own().is_some_and(|own| own.is_server)
@@ -133,7 +133,7 @@ impl<'a> Sides<'a> {
     /// Returns when the agent last saw all known servers there, or the members if there is no server.
     ///
     /// The oldest time counts, because one of them may have been with the agent in its new life.
-    fn last_met(self) -> Option<UnixMillis> {
+    pub(super) fn last_met(self) -> Option<UnixMillis> {
         let known = anchors(self.pool, self.there)
             .filter_map(|member| recorded(self.pool, self.record, member));
         // If all servers there are new, those that they have replaced stand for them.

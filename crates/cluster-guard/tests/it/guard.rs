@@ -27,6 +27,8 @@ struct Bench {
     joined: Option<&'static str>,
     /// The lists of the agents that run, by the last number of their address.
     answers: BTreeMap<&'static str, &'static str>,
+    /// The Lamport clock in those lists.
+    clock: Option<u64>,
     /// What the servers say about Raft; by default [`ONE_GROUP`].
     raft: &'static str,
     /// How far the log of each server has come, by the last number of its address.
@@ -48,6 +50,7 @@ impl Bench {
             list: None,
             joined: None,
             answers: BTreeMap::new(),
+            clock: None,
             raft: ONE_GROUP,
             indexes: EQUAL_LOGS,
             calls: Vec::new(),
@@ -108,7 +111,7 @@ impl Bench {
                     }
                     self.note("ask", asked);
                     let there = self.answers.iter().find(|(number, _)| addr(number) == asked);
-                    let there = there.map(|(_, there)| members(there));
+                    let there = there.map(|(_, there)| members(there).with_clock(self.clock));
                     self.guard.handle_answer(now, question, there);
                 }
                 Next::Join { addr } => {
@@ -458,7 +461,7 @@ fn a_half_that_goes_down_keeps_its_clients() {
     let mut bench = Bench { list: Some("s1 s2"), ..Bench::new(CONSUL, Run::default(), before) };
     (bench.answers, bench.raft) = ([("7", "c7 s3")].into(), "s1=12>1 s2=12>1 s3=3>3");
     bench.run(10);
-    (bench.answers, bench.raft) = ([("7", "c7")].into(), "s1=12>1 s2=12>1");
+    (bench.answers, bench.raft) = ([("7", "c7 s1#:failed")].into(), "s1=12>1 s2=12>1");
     bench.run(600);
     assert_eq!(bench.guard.joins(), 0);
     bench.guard.handle_removal(b"s3");
@@ -481,7 +484,7 @@ fn a_removed_node_is_not_looked_for_until_it_is_a_member_again() {
         bench.run(100);
     }
     assert_eq!(bench.calls(), "");
-    assert_eq!(bench.notices().len(), 3, "missing, removed, whole");
+    assert_eq!(bench.notices().len(), 4, "missing, removed, whole, still leaving");
     for list in ["s1 s2 s3", "s1 s2"] {
         bench.list = Some(list);
         bench.run(10);

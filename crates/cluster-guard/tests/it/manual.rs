@@ -30,6 +30,7 @@ fn the_join_of_a_removed_server_has_the_condition_of_the_guard() {
         Reason::TwoQuorums { servers: servers(), peers: [Vec::new(), Vec::new()] },
         Reason::NoPeer { server: b"s3".to_vec() },
         Reason::MayHaveGone { server: b"s3".to_vec() },
+        Reason::Outlived { server: b"s3".to_vec() },
         Reason::CannotReturn,
         Reason::IndexUnknown,
     ] {

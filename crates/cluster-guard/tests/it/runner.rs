@@ -7,7 +7,7 @@ use cluster_guard::{Agents, Journal, Members, Notice, OwnList, Reason, Record, R
 
 use crate::common::{CONSUL, addr, members, own_list, record};
 
-/// An agent that lists only itself, beside one at the address 2 that does the same.
+/// An agent that lists only itself, beside one at the address 2 that lists no other as alive.
 struct Halves {
     names: [&'static str; 2],
     joins: Sender<SocketAddr>,
@@ -45,7 +45,8 @@ impl Journal for Refusals {
 /// Runs one round, and returns its joins and refusals.
 fn round(names: [&'static str; 2]) -> (Vec<SocketAddr>, Vec<Reason>) {
     let (joins, joined) = mpsc::channel();
-    let before = record(CONSUL.pool, &[&names.join(" ")]);
+    // Of two entries with one name, the last one counts.
+    let before = record(CONSUL.pool, &[&[names[0], names[1], names[0]].join(" ")]);
     let mut refusals = Refusals(Vec::new());
     Runner::new(CONSUL, Run { once: true, dry_run: false }, before)
         .run(Halves { names, joins }, &mut refusals);
@@ -61,5 +62,5 @@ fn servers_are_not_joined_without_their_reports_about_raft() {
 
 #[test]
 fn nodes_with_ids_are_joined_in_a_cluster_without_servers() {
-    assert_eq!(round(["c1", "c2"]), (vec![addr("2")], vec![]));
+    assert_eq!(round(["c1", "c2 c1#:failed"]), (vec![addr("2")], vec![]));
 }

@@ -257,10 +257,13 @@ fn guards_without_the_evidence_make_wrong_joins() {
 #[test]
 fn every_wrong_join_is_one_that_the_manual_lists() {
     let (mut wrong, mut by_agents, mut joins) = (BTreeMap::<_, Vec<_>>::new(), 0, 0);
-    for seed in seeds_and(12, 80) {
+    let (mut unmixed, mut apart) = (0, 0);
+    for seed in seeds_and(12, 973) {
         let servers = if seed % 4 < 2 { 3 } else { 5 };
         let network = operate(consul_clusters(seed, Seeds::Name, servers, 3), 10, &Operation::ALL);
         joins += network.calls.joins;
+        unmixed += usize::from(!network.is_mixed);
+        apart += usize::from(!network.is_mixed && !is_whole(&network));
         match network.wrong_join {
             Some(join) => wrong.entry(join).or_default().push(seed),
             None => by_agents += usize::from(network.is_mixed),
@@ -269,6 +272,7 @@ fn every_wrong_join_is_one_that_the_manual_lists() {
     println!(
         "guards made {joins} joins; agents mixed the clusters by themselves in {by_agents} runs"
     );
+    println!("{unmixed} runs keep the clusters apart, and {apart} of them end with one in parts");
     for (join, seeds) in &wrong {
         println!(
             "{:4} {join:?}, as with the seeds {:?}",
@@ -277,6 +281,8 @@ fn every_wrong_join_is_one_that_the_manual_lists() {
         );
     }
     assert!(wrong.keys().all(|join| join.deception.is_some_and(Deception::is_in_manual)));
+    let count: usize = wrong.values().map(Vec::len).sum();
+    assert!(count <= (seeds(12).count() / 300).max(1), "more than 10 wrong joins in 3,000 runs");
     let is_repeat = number::<u64>("SIMULATION_SEED").is_some();
     assert!(is_repeat || !wrong.is_empty(), "no wrong join was judged; run seeds that have one");
     assert!(joins > 0, "the guards did nothing");
@@ -343,7 +349,7 @@ fn plain_serf_merges_only_if_names_are_trusted() {
 fn guards_say_what_an_operator_must_do() {
     let (mut clusters_run, mut whole) = (0, 0);
     let mut reasons = BTreeMap::<_, usize>::new();
-    for seed in seeds_and(10, 4) {
+    for seed in seeds_and(10, 2) {
         let mut network = clusters(seed, CONSUL, Rule::Careful);
         Trouble::Everything.make(&mut network);
         if !network.merges.is_empty() {

@@ -13,7 +13,7 @@ use serfsnap_guard::{Connection, Options, parse_seed};
 /// lets the agent join them once they are back.
 /// A join needs evidence that both sides are one cluster now: the ids on record, and the leaders and peers of Raft.
 /// Without it, the guard prints what it saw, and the command with which you can join the node yourself.
-/// Some cases leave no evidence, such as a copied client whose original is down. Only different gossip keys keep clusters
+/// Some cases leave no evidence, such as a machine that was copied with its address. Only different gossip keys keep clusters
 /// apart in every case.
 ///
 /// The address of the agent, tokens and certificates come from the options, then from the environment variables of

@@ -2,7 +2,9 @@
 
 use cluster_guard::raft::Report;
 use cluster_guard::rules::Verdict;
-use cluster_guard::{Files, Guard, Members, Next, Node, Notice, OwnList, Record, Run, Settings};
+use cluster_guard::{
+    Files, Guard, Member, Members, Next, Node, Notice, OwnList, Record, Run, Settings, State,
+};
 use snapshot_engine::{Now, UnixMillis};
 
 use super::at;
@@ -21,6 +23,15 @@ impl Scene<'_> {
         let (run, mut now) = (Run { once: true, dry_run: true }, at(1000));
         let mut guard = Guard::new(self.settings, run, self.record.clone(), 7, now.instant);
         guard.handle_files(Files::Kept { since: UnixMillis(0) });
+        // The guard has seen the client fail.
+        if !node.is_server && node.status.is_kept() {
+            let Node { name, addr, id, .. } = node.clone();
+            let (area, state) = ("dc1".to_owned(), State::Failed);
+            let failed = Member { name, addr, id, is_server: false, area, state };
+            let members = [failed].into_iter().chain(self.list.members.iter().cloned()).collect();
+            guard.handle_list(now, Some(OwnList { members, ..self.list.clone() }));
+            guard.handle_change(now.instant);
+        }
         loop {
             match guard.poll(now.instant) {
                 Next::List => guard.handle_list(now, Some(self.list.clone())),

@@ -78,7 +78,9 @@ fn a_node_that_moves_after_its_failure_is_joined_until_the_others_accept_it() {
     let [_first, _second, old] = guards;
     old.stop();
     scenario.start_alone(&["c1"], Pool::Lan);
-    let _guard = scenario.host("c1").guard(&[]);
+    // Without a configured address, the guard would take the machine for a copy.
+    let seed = scenario.host("s1").addr.clone();
+    let _guard = scenario.host("c1").guard(&["--seed", &seed]);
     for name in NAMES {
         scenario.host(name).wait_alive(Pool::Lan, &NAMES);
     }

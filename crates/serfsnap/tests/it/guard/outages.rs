@@ -110,10 +110,11 @@ const TABLE: &[Scenario] = &[
     row("server_moved",          EACH,      [3, 0], Encrypted, Serves,      strangers::server_moved),
     row("server_moved_client",   &[Consul], [3, 1], Encrypted, Serves,      strangers::server_moved_client),
     row("moved_client",          &[Consul], [1, 1], Encrypted, Refuses,     lookalikes::moved_client),
+    row("unseen_move",           &[Consul], [1, 1], Encrypted, Refuses,     lookalikes::unseen_move),
 ];
 
 /// The cells of `cargo test`.
-const FEW: [&str; 21] = [
+const FEW: [&str; 22] = [
     "consul-left_out_http-guard",
     "consul-left_out-guard",
     "consul-disk_copy-guard",
@@ -125,6 +126,7 @@ const FEW: [&str; 21] = [
     "consul-dns_name_trusted-guard",
     "consul-stale_half-guard",
     "consul-moved_client-guard",
+    "consul-unseen_move-guard",
     "consul-one_replaced-guard",
     "nomad-first_start_lost-guard",
     "nomad1.11-first_start_lost-guard",

@@ -255,7 +255,7 @@ fn a_client_with_new_files_and_a_new_address_may_be_a_copy() {
 fn a_client_that_ran_beside_its_twin_stays_out_when_that_fails() {
     // Members list a client that has only moved at its old address for a short time.
     for (seconds, joins) in [(30, true), (300, false)] {
-        let mut bench = Bench::complete("c7 s1", "c7@9");
+        let mut bench = Bench { seeds: "1", ..Bench::complete("c7 s1", "c7@9") };
         bench.guard.handle_files(KEPT);
         for there in ["s1 c7", "s1 c7:failed"] {
             bench.answers = [("1", there)].into();
@@ -285,7 +285,8 @@ fn a_record_from_another_address_justifies_no_join_of_a_client() {
     bench.list = Some("s1@9 c8");
     bench.run(10);
     bench.restart();
-    (bench.list, bench.answers) = (Some("s1@9"), [("7", "c7"), ("8", "c8")].into());
+    (bench.list, bench.answers) =
+        (Some("s1@9"), [("7", "c7 s1#:failed"), ("8", "c8 s1#:failed")].into());
     bench.run(60);
     let calls = bench.calls();
     assert!(calls.contains("join 8") && !calls.contains("join 7"), "{calls}");

@@ -2,8 +2,10 @@
 
 mod blocked;
 mod config;
+mod leaving;
 mod life;
 mod lists;
+mod lone_clients;
 mod partitions;
 mod pings;
 mod replaced;

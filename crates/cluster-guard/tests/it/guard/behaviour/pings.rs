@@ -19,7 +19,7 @@ fn a_server_of_a_large_cluster_asks_only_clients_that_run_and_are_still_missing(
         let mut bench = Bench { has_changed: Some(has_changed), ..Bench::with(with, without) };
         bench.run(40);
         assert!(bench.calls().split(", ").all(|call| call == "ping 2"));
-        (bench.answers, bench.joined) = ([("2", "c2")].into(), Some(with));
+        (bench.answers, bench.joined) = ([("2", "c2 s1#:failed")].into(), Some(with));
         while bench.calls.is_empty() {
             assert!(bench.now < Duration::from_secs(100), "the client is never pinged again");
             bench.run(1);
@@ -45,7 +45,7 @@ fn a_runner_pings_a_client_of_a_large_cluster_before_it_joins_it() {
             Some(self.1.send("ping").is_ok())
         }
         fn ask(&self, _: SocketAddr) -> Option<Members> {
-            self.1.send("ask").ok().map(|()| members("c2"))
+            self.1.send("ask").ok().map(|()| members("c2 s1#:failed"))
         }
         fn join(&self, _: SocketAddr) -> bool {
             self.1.send("join").is_ok()

@@ -48,7 +48,9 @@ impl Network {
                 _ => member.clone(),
             }
         };
-        Some(self.list(host)?.iter().map(fade).collect())
+        // The snapshot keeps the clock, which the first join raises.
+        let clock = 1 + u64::from(self.hosts[host].disk.snapshot.names_others);
+        Some(self.list(host)?.iter().map(fade).collect::<Members>().with_clock(Some(clock)))
     }
 
     /// Returns what the server at an address tells the guard of a host.

@@ -96,6 +96,8 @@ pub(crate) struct Host {
     knows_leave: bool,
     /// When the guard was last shown each host.
     seen: BTreeMap<usize, Seen>,
+    /// When the guard of a server was last shown no other server.
+    was_only_server: Duration,
     pub(crate) notices: Vec<Notice>,
     /// Who ran with the agent at an address when it answered last, and with our own agent when it was listed last.
     answers: BTreeMap<SocketAddr, BTreeSet<usize>>,
@@ -277,6 +279,7 @@ impl Network {
             disk: Disk::default(),
             knows_leave: false,
             seen: BTreeMap::new(),
+            was_only_server: Duration::ZERO,
             notices: Vec::new(),
             answers: BTreeMap::new(),
         };

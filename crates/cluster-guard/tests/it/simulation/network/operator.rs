@@ -52,9 +52,12 @@ fn advice(network: &Network, host: usize, hosts: &[usize]) -> Option<(usize, usi
                     Reason::NoPeer { .. } | Reason::CannotReturn | Reason::LeftOut => {
                         "no Raft peer"
                     }
-                    Reason::MayHaveGone { .. } | Reason::RaftUnknown { .. } => "an absent server",
+                    Reason::MayHaveGone { .. }
+                    | Reason::RaftUnknown { .. }
+                    | Reason::Outlived { .. } => "an absent server",
                     Reason::TwoLeaders { .. } | Reason::TwoQuorums { .. } => "a possible split",
                     Reason::NewAddress | Reason::NewFiles => "a changed machine",
+                    Reason::Blank | Reason::Unwatched => "a lone client",
                     _ => return None,
                 };
                 (hosts.iter().filter(apart).find(is_meant), reason)

@@ -21,10 +21,10 @@ pub(crate) struct WrongJoin {
 pub(crate) enum Deception {
     /// A side has got new members between the answer and the join.
     Race,
-    /// The machine of the guard is a copy of a client, with all its files.
-    CopiedClient,
-    /// The guard has missed the departure of those that it joins, and reaches no leader that could know of it.
-    MissedDeparture,
+    /// The guard has missed the departure of servers without a leader, and reaches no leader that could know of it.
+    MissedRemoval,
+    /// The guard has missed the departure of a client, which is alone and answers as it would after a crash.
+    MissedMove,
     /// The guard of a moved client has missed its leave, and so have the members there.
     MissedOwnLeave,
 }
@@ -34,8 +34,8 @@ impl Deception {
     pub(crate) fn is_in_manual(self) -> bool {
         let entries: &[&str] = match self {
             Self::Race => &["A node joins another cluster"],
-            Self::CopiedClient => &["A client was copied"],
-            Self::MissedDeparture => &["A node was taken out while the guard was stopped"],
+            Self::MissedRemoval => &["A server was taken out unseen"],
+            Self::MissedMove => &["A client was moved unseen"],
             Self::MissedOwnLeave => &["A client has left and lost its snapshot"],
         };
         let mut sections = include_str!("../../../../../../docs/GUARD.md").split("\n## ");
@@ -50,6 +50,7 @@ impl Deception {
 pub(super) struct Seen {
     alive: Duration,
     left: Duration,
+    failed: Duration,
 }
 
 impl Network {
@@ -64,8 +65,12 @@ impl Network {
             match (entry.member.state, entry.down_since) {
                 (State::Left, _) => seen.left = self.now,
                 (_, None) => seen.alive = self.now,
-                _ => {}
+                (_, Some(_)) => seen.failed = self.now,
             }
+        }
+        let is_server = |other: &usize| self.hosts[*other].is_server;
+        if self.members(group).into_iter().filter(is_server).eq([host]) {
+            self.hosts[host].was_only_server = self.now;
         }
     }
 
@@ -88,7 +93,6 @@ impl Network {
         let (own, group) = (&self.hosts[host], self.hosts[target].group?);
         let theirs = self.members(group);
         let taken_out = own.taken_out.map(|(_, at)| at);
-        let meets_original = own.copy_of.is_some_and(|original| theirs.contains(&original));
         let departure = self.hosts[target].taken_out.map(|(_, at)| at);
         let seen = own.seen.get(&target);
         let has_missed =
@@ -104,22 +108,28 @@ impl Network {
                     .nodes()
                     .any(|node| node.addr == other.addr && node.status.is_kept())
         });
-        let is_unprovable = servers().all(|server| server.leader.is_none() && !reaches_leader);
+        let has_servers = servers().next().is_some();
+        let is_unprovable = !reaches_leader && servers().all(|server| server.leader.is_none());
+        // After a failure that the guard has seen, or an outage of all servers, an innocent client answers the same.
+        // Only the loss of the guard's own snapshot in that outage explains that the client has none.
+        let is_loss_shared = |seen: &Seen| seen.alive < own.disk.changed.min(own.was_only_server);
+        let looks_crashed = (self.hosts[target].disk.snapshot.names_others
+            || seen.is_some_and(is_loss_shared))
+            && seen.is_some_and(|seen| seen.alive < seen.failed.max(own.was_only_server));
         let has_missed_leave =
             |at| own.seen.get(&host).is_none_or(|seen| seen.left + LEAVE_BEFORE_MOVE < at);
         let is_dialled =
             self.groups[&group].get(&host).is_some_and(|entry| entry.member.state == State::Alive);
         [
             (Deception::Race, self.is_race(host, target)),
-            (
-                Deception::CopiedClient,
-                (!own.is_server && own.copy_of.is_some() && !meets_original)
-                    && taken_out.is_some_and(|at| own.disk.changed < at),
-            ),
-            (Deception::MissedDeparture, has_missed && is_unprovable),
+            (Deception::MissedRemoval, has_missed && has_servers && is_unprovable),
+            (Deception::MissedMove, has_missed && !has_servers && looks_crashed),
             (
                 Deception::MissedOwnLeave,
-                !own.is_server && taken_out.is_some_and(has_missed_leave) && is_dialled,
+                !own.is_server
+                    && taken_out.is_some_and(has_missed_leave)
+                    && has_servers
+                    && is_dialled,
             ),
         ]
         .into_iter()

@@ -367,6 +367,24 @@ pub(super) fn moved_client(site: &mut Site) -> Option<Duration> {
     site.assert_apart([&["s1"], &GREEN])
 }
 
+/// The client is reset for another cluster while the server is down, so only its Lamport clock shows that.
+pub(super) fn unseen_move(site: &mut Site) -> Option<Duration> {
+    site.form();
+    site.cluster.stop(&["s1"]);
+    site.power_off(&["c1"]);
+    site.wait_for_metric("s1", "agent_up", |up| up == 0);
+    site.delete_serf("c1");
+    site.separate(&["s1"], &["c1"]);
+    site.start_agents(&["s1"]);
+    site.cluster["s1"].daemon().wait_for_rejoins(1);
+    site.start_agents(&["c1"]);
+    site.wait_for_refusal("s1", &["c1"]);
+    site.guard("s1").wait_for("has lost its snapshot");
+    site.join("s1", "c1");
+    site.client_serves(Instant::now()).expect("a join by hand brings the client back");
+    None
+}
+
 /// Staging is made from the servers' disks, with the records of their guards. Then a client boots before production.
 pub(super) fn staging_image(site: &mut Site) -> Option<Duration> {
     const PRODUCTION: [&str; 4] = ["s1", "s2", "s3", "c1"];
