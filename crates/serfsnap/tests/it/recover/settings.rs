@@ -1,6 +1,8 @@
 //! Servers whose settings keep them from serving: a `start_join` without an answer, a lost datacenter, a folder of
 //! their own, and an address that was not there.
 
+mod layouts;
+
 use std::fs;
 use std::path::Path;
 
