@@ -13,6 +13,7 @@ use serfsnap_files::write::{DataDirectory, Kept};
 
 use super::case::Case;
 use super::journal::Journal;
+use super::undo_loss::present_facts;
 
 /// The maximum size of an `undo.sh` of version 0.2.0, which has one short line for each file.
 const MAX_SCRIPT_BYTES: u64 = 1 << 20;
@@ -106,8 +107,11 @@ pub(super) fn undo_commands<'a>(folders: impl IntoIterator<Item = &'a Path>) -> 
 }
 
 /// Fails if an undo has stopped halfway. Such a directory is a mix of two states, which may well look healthy.
+///
+/// If the server has run on that mix, the rest of the undo would lose its writes, so the directory counts as it is.
 pub(super) fn refuse_if_interrupted(journal: &Journal) -> Result<(), Failure> {
-    if journal.is_undoing() {
+    let has_run = |directory| present_facts(directory).is_ok_and(|now| journal.has_run(&now));
+    if journal.is_undoing() && !journal.folder.ancestors().nth(2).is_some_and(has_run) {
         let undo = undo_command(&journal.folder);
         let why = format!("an undo was interrupted; start no agent, and run `{undo}` again");
         return Err(Failure::new(why));

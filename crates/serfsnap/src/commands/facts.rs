@@ -55,14 +55,14 @@ pub(crate) fn run(args: &Args) -> Outcome {
         )));
     };
     let lists = LongLists::default();
-    let given = gather::directory(path, Some(&configs), None, &lists)?;
+    let mut given = gather::directory(path, Some(&configs), None, &lists)?;
     // Until an interrupted recovery is finished, all machines must keep to its plan.
-    let unfinished = given.journal.filter(|journal| journal.after.is_none());
+    let unfinished = given.rewind();
     if let Some(journal) = unfinished.as_ref().filter(|journal| journal.needs_undo()) {
         // `doctor` would refuse the journal's facts, and could only ask for them again.
         return Err(Failure::at(path, undo_advice([journal.folder.as_path()])));
     }
-    let facts = unfinished.map_or(given.facts, |journal| journal.before);
+    let facts = given.facts;
     if facts.is_running {
         let path = shown_path(path);
         print_error(&format_args!(

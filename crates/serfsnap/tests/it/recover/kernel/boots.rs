@@ -93,6 +93,23 @@ fn the_same_command_leads_on_after_a_kill_and_writes_on_this_machine() {
 }
 
 #[test]
+fn other_flags_for_unchanged_servers_do_not_replace_an_interrupted_recovery() {
+    let site = Site::new(&OUTAGES[2].servers);
+    let (before, facts) = (site.summary(), site.collect());
+    site.on(1, || check_in(site.root(), &format!("{RECOVER} --any-order {facts}"), 0, &[]));
+    mark_unfinished(&site, 1);
+    let facts = site.collect();
+    // The facts of s2 describe files that it no longer has, which every machine must know.
+    for at in [0, 1] {
+        let pieces = ["interrupted", "alone, with `serfsnap recover --yes --undo "];
+        site.on(at, || check_in(site.root(), &format!("doctor {facts}"), 2, &pieces));
+        site.on(at, || check_in(site.root(), &format!("doctor --any-order {facts}"), 1, &[]));
+    }
+    assert!(follow_on_each_machine(&site, ""));
+    assert_eq!(site.summary(), before);
+}
+
+#[test]
 fn a_vote_ends_an_interrupted_recovery() {
     let site = Site::new(&OUTAGES[2].servers);
     let line = format!("{RECOVER} --any-order {}", site.collect());
@@ -102,6 +119,24 @@ fn a_vote_ends_an_interrupted_recovery() {
     let voted = site.files();
     site.on(1, || check_in(site.root(), &line, 2, &["`serfsnap facts` again"]));
     assert!(site.files() == voted, "the server has forgotten its vote");
+}
+
+#[test]
+fn a_server_that_has_run_after_a_killed_undo_keeps_its_writes() {
+    if !Case("undo-boot").can_trace() {
+        return;
+    }
+    let site = Site::new(&[NEWEST]);
+    site.recover("--lost s2,s3");
+    site.boot(0, "1-30@2 31-40@3", 3);
+    let offer = check_in(site.root(), &site.undo_line(0, 1), 2, &[]);
+    let agreed = offer.lines().last().unwrap().strip_prefix("  serfsnap ").unwrap();
+    assert!(is_killed(&site, agreed, 1));
+    site.run("facts", 2, &["an undo was interrupted"]);
+    site.boot(0, "1-30@2 31-50@3", 3);
+    check_in(site.root(), agreed, 2, &["entries 31 to 50"]);
+    site.recover("--lost s2,s3");
+    assert_eq!(last_index(&site.doctor("")["agents"][0]), 50);
 }
 
 /// Runs the tool, kills it after this number of renames, and returns whether it has come that far.
