@@ -1,6 +1,7 @@
 //! Old and new addresses.
 
 mod alignment;
+mod chains;
 mod columns;
 mod heading;
 mod map_file;
@@ -16,10 +17,11 @@ use ipnet::IpNet;
 use prefix_trie::joint::JointPrefixMap;
 use snapshot_format::Addr;
 
+pub use self::chains::{Chains, MAX_OFFERED_NODES};
 use crate::address::{self, Host};
 use crate::failure::Failure;
 use crate::lists::list::List;
-use crate::output::escape::shown_start;
+use crate::output::escape::{shown, shown_start};
 
 /// What people and programs write for an address that they do not have.
 const PLACEHOLDERS: &str = "tbd tba tbc todo fixme changeme pending unknown unassigned undefined missing none null nil \
@@ -27,6 +29,9 @@ const PLACEHOLDERS: &str = "tbd tba tbc todo fixme changeme pending unknown unas
     not see stays";
 /// The maximum length of an address: a host name of 253 bytes, its root dot and a port.
 const MAX_ADDRESS_BYTES: usize = 260;
+
+/// What an OLD begins with if it is the name of a node. No host has this character.
+pub const NODE_MARK: char = '@';
 
 pub(super) const WANTED: &str = "expected OLD=NEW, such as 10.0.0.1=10.9.0.1";
 
@@ -36,6 +41,8 @@ pub enum Map {
     Address((Host, u16), (Host, u16)),
     Host(Host, Host),
     Net(IpNet, IpNet),
+    /// The name of a node, its new host, and its new port if that is given.
+    Node(String, Host, Option<u16>),
 }
 
 /// All entries, without contradictions.
@@ -46,6 +53,7 @@ pub struct Moves {
     hosts_of_ports: HashMap<Host, Option<Host>>,
     hosts: HashMap<Host, Host>,
     nets: JointPrefixMap<IpNet, IpNet>,
+    nodes: HashMap<String, (Host, Option<u16>)>,
 }
 
 /// One side of an entry.
@@ -61,7 +69,15 @@ pub struct Old(String);
 
 impl Old {
     pub fn is_network(&self) -> bool {
-        self.0.contains('/')
+        self.0.contains('/') && !self.is_node()
+    }
+
+    pub fn is_node(&self) -> bool {
+        self.0.starts_with(NODE_MARK)
+    }
+
+    fn of_node(name: &str) -> Self {
+        Self(format!("{NODE_MARK}{}", shown(name.as_bytes())))
     }
 }
 
@@ -75,18 +91,24 @@ impl FromStr for Map {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (old, new) = text.split_once('=').ok_or(WANTED)?;
+        // The name of a node may have any character.
+        let sides =
+            if text.starts_with(NODE_MARK) { text.rsplit_once('=') } else { text.split_once('=') };
+        let (old, new) = sides.ok_or(WANTED)?;
         Self::new(old, new)
     }
 }
 
 impl Map {
     pub fn new(old: &str, new: &str) -> Result<Self, String> {
-        // A snapshot may have a wrong address, so only the new one is checked.
-        match (old.parse()?, new.parse()?) {
-            (_, Side::Address(host, _) | Side::Host(host)) if !can_exist(&host) => Err(format!(
-                "{new:?} is neither the IP address nor the name of a host; correct or remove the entry"
-            )),
+        if let Some(name) = old.strip_prefix(NODE_MARK) {
+            return match Side::new_place(new)? {
+                Side::Address(host, port) => Ok(Self::Node(name.to_owned(), host, Some(port))),
+                Side::Host(host) => Ok(Self::Node(name.to_owned(), host, None)),
+                Side::Net(_) => Err("OLD is a node, so NEW must be host:port or a host".to_owned()),
+            };
+        }
+        match (old.parse()?, Side::new_place(new)?) {
             (Side::Address(old, from), Side::Address(new, to)) => {
                 Ok(Self::Address((old, from), (new, to)))
             }
@@ -110,10 +132,27 @@ impl Map {
 
     /// Returns the new host if it is not an IP address.
     pub(super) fn new_name(&self) -> Option<&str> {
-        match self {
-            Self::Address(_, (Host::Name(name), _)) | Self::Host(_, Host::Name(name)) => Some(name),
-            _ => None,
+        match self.new_host()? {
+            Host::Name(name) => Some(name),
+            Host::Ip(..) => None,
         }
+    }
+
+    /// Returns the new host, unless the entry is for a network.
+    pub const fn new_host(&self) -> Option<&Host> {
+        match self {
+            Self::Address(_, (host, _)) | Self::Host(_, host) | Self::Node(_, host, _) => {
+                Some(host)
+            }
+            Self::Net(..) => None,
+        }
+    }
+
+    /// Returns OLD and NEW of the entry that moves a node to `new`. It has a port only if that of `old` differs.
+    pub fn for_node(name: &str, old: &str, new: &str) -> (String, String) {
+        let (host, port) = address::split_port(new.as_bytes());
+        let keeps_port = address::split_port(old.as_bytes()).1 == port;
+        (format!("{NODE_MARK}{name}"), if keeps_port { &new[..host.len()] } else { new }.to_owned())
     }
 
     pub(super) fn refuse_placeholder(&self) -> Result<(), String> {
@@ -128,6 +167,7 @@ impl Map {
             Self::Address((host, port), _) => format!("{host}:{port}"),
             Self::Host(host, _) => host.to_string(),
             Self::Net(net, _) => net.to_string(),
+            Self::Node(name, ..) => return Old::of_node(name),
         })
     }
 }
@@ -156,6 +196,16 @@ impl FromStr for Side {
 }
 
 impl Side {
+    /// Parses the NEW of an entry. A snapshot may have a wrong address, so only the new one is checked.
+    fn new_place(text: &str) -> Result<Self, String> {
+        match text.parse()? {
+            Self::Address(host, _) | Self::Host(host) if !can_exist(&host) => Err(format!(
+                "{text:?} is neither the IP address nor the name of a host; correct or remove the entry"
+            )),
+            side => Ok(side),
+        }
+    }
+
     const fn what(&self) -> &'static str {
         match self {
             Self::Address(..) => "host:port",
@@ -197,6 +247,14 @@ impl Moves {
                         .filter(|before| *before != new)
                         .map(|before| [before, new].map(|net| net.to_string()))
                 }
+                Map::Node(name, host, port) => {
+                    let before = moves.nodes.insert(name, (host.clone(), port));
+                    let text = |(host, port): (Host, Option<u16>)| {
+                        port.map_or_else(|| host.to_string(), |port| format!("{host}:{port}"))
+                    };
+                    let new = (host, port);
+                    before.filter(|before| *before != new).map(|before| [before, new].map(text))
+                }
             };
             if let Some([one, other]) = conflict {
                 return Err(format!(
@@ -208,18 +266,28 @@ impl Moves {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.addresses.is_empty() && self.hosts.is_empty() && self.nets.is_empty()
+        self.addresses.is_empty()
+            && self.hosts.is_empty()
+            && self.nets.is_empty()
+            && self.nodes.is_empty()
     }
 
     /// Returns the first of the new hosts that are not IP addresses.
     pub fn first_new_name(&self) -> Option<String> {
         let hosts = self.addresses.values().map(|(host, _)| host).chain(self.hosts.values());
+        let hosts = hosts.chain(self.nodes.values().map(|(host, _)| host));
         hosts.filter(|host| matches!(host, Host::Name(_))).map(Host::to_string).min()
     }
 
     /// Returns the new address, if the address has moved.
     pub fn apply(&self, addr: Addr<'_>) -> Option<String> {
         self.find(addr).map(|(_, new)| new)
+    }
+
+    /// Returns the new address of a node that is at `addr`, if an entry has its name.
+    pub fn apply_to_node(&self, name: &[u8], addr: &[u8]) -> Option<String> {
+        let (host, port) = self.nodes.get(str::from_utf8(name).ok()?)?;
+        Some(format!("{host}:{}", port.or_else(|| address::port(addr))?))
     }
 
     /// Returns the new address as [`apply`](Self::apply) does, but a host that moves takes all its ports along.
@@ -241,13 +309,23 @@ impl Moves {
         let addresses = self.addresses.keys().map(|(host, port)| format!("{host}:{port}"));
         let hosts = self.hosts.keys().map(Host::to_string);
         let nets = self.nets.keys().map(|net| net.to_string());
-        addresses.chain(hosts).chain(nets).map(Old).collect()
+        let nodes = self.nodes.keys().map(|name| Old::of_node(name));
+        addresses.chain(hosts).chain(nets).map(Old).chain(nodes).collect()
     }
 
-    /// Returns the entries that apply to none of these addresses.
+    /// Returns the entries for addresses that apply to none of these.
     pub fn unused<'a>(&self, addrs: impl Iterator<Item = Addr<'a>>) -> impl Iterator<Item = Old> {
         let used: BTreeSet<Old> = addrs.filter_map(|addr| Some(self.find(addr)?.0)).collect();
-        self.olds().into_iter().filter(move |old| !used.contains(old))
+        self.olds().into_iter().filter(move |old| !old.is_node() && !used.contains(old))
+    }
+
+    /// Returns the entries for nodes that have none of these names.
+    pub fn unused_names<'a>(&self, names: impl Iterator<Item = &'a str>) -> Vec<Old> {
+        let mut unused: BTreeSet<_> = self.nodes.keys().map(String::as_str).collect();
+        for name in names.take_while(|_| !self.nodes.is_empty()) {
+            unused.remove(name);
+        }
+        unused.into_iter().map(Old::of_node).collect()
     }
 
     /// Finds the most specific entry for an address, and returns it with the new address.

@@ -1,12 +1,13 @@
 //! `readdress`: changes the addresses of nodes that have moved.
 
+mod chains;
 mod listed;
 mod relocation;
 
 use std::ffi::OsString;
 
 use serfsnap_files::failure::Outcome;
-use serfsnap_files::lists::address_map::{Map, Moves, moves};
+use serfsnap_files::lists::address_map::{Map, Moves, NODE_MARK, moves};
 use serfsnap_files::lists::members::MemberList;
 use serfsnap_files::output::escape::shown_name;
 use snapshot_engine::Document;
@@ -18,15 +19,17 @@ use crate::edit::lost_peers::LostPeer;
 use crate::edit::original::{Original, all_nodes};
 use crate::edit::plan::{Edit, Edited, Plan};
 use crate::edit::target::Target;
-use crate::missing_names::{MAX_REPORTED, likeness};
+use crate::missing_names::{MAX_REPORTED, likeness, no_node_is_called};
 
 /// Change the addresses of nodes that have moved.
 ///
 /// OLD and NEW are both `host:port`, both `host` (the port is kept), or both networks with the same prefix length (the
 /// host part and the port are kept). An IPv6 address needs brackets before a port: `[fd00::1]:7946`.
-/// The most specific OLD wins: host:port, then host, then the smallest network. Each node moves at most once, even with
-/// A=B and B=C. Alive and failed nodes are moved. A host name belongs to no network, because it is not resolved. An
-/// IPv4-mapped IPv6 address counts as IPv4.
+/// OLD can also be `@NAME`, which moves the node with that name to a host or to host:port.
+/// The most specific OLD wins: the name, then host:port, then host, then the smallest network. Alive and failed nodes
+/// are moved. A host name belongs to no network, because it is not resolved. An IPv4-mapped IPv6 address counts as IPv4.
+/// A second run changes nothing. So with an exchange, or a shift such as A=B and B=C, the command refuses, and prints
+/// the same moves by name.
 /// With --members, the new addresses come from the member list of an agent, by node name. If no name is equal, letter
 /// case and the suffix that Consul's WAN pool and Nomad add are ignored, unless several nodes match.
 /// If two nodes would get the same address, the command refuses, because one of them is stale.
@@ -38,7 +41,7 @@ use crate::missing_names::{MAX_REPORTED, likeness};
 #[command(after_help = EXAMPLES)]
 #[command(group = clap::ArgGroup::new("maps").args(["map", "map_file", "members"]).required(true).multiple(true))]
 pub(crate) struct Args {
-    /// Old and new address; may be repeated
+    /// Old and new address; OLD can also be @NAME, the name of a node; may be repeated
     #[arg(long, value_name = "OLD=NEW")]
     map: Vec<Map>,
 
@@ -69,6 +72,8 @@ Examples:
   serfsnap readdress /var/lib/serf/snapshot --map 10.1.0.0/16=10.9.0.0/16
       Show the changes without writing them.
   serfsnap readdress --yes /var/lib/serf/snapshot --map 10.1.0.7=10.9.0.8 --map '[fd00::1]:7946=[fd00::2]:8946'
+  serfsnap readdress --yes /var/lib/serf/snapshot --map=@web-1=10.1.0.8 --map=@web-2=10.1.0.7
+      Two nodes exchange their addresses.
   awk '{print $1 \"=\" $2}' moved.txt | serfsnap readdress --map-file - /var/lib/consul/serf/local.snapshot
   ssh web-1 consul members | serfsnap readdress --members - /var/lib/consul/serf/local.snapshot
       For servers that have new addresses and the same names.
@@ -85,7 +90,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
 impl Edit for Moves {
     fn edit(&self, original: &Original) -> Result<Edited, String> {
         let before = &original.document;
-        let document = relocate(before, |_, addr| self.apply(addr))?;
+        chains::refuse(self, before)?;
+        let document = relocate(before, |name, addr| {
+            self.apply_to_node(name.as_bytes(), addr.as_bytes()).or_else(|| self.apply(addr))
+        })?;
         Ok(Edited {
             document: Some(document),
             warnings: warnings(self, before),
@@ -111,7 +119,11 @@ fn warnings(moves: &Moves, document: &Document) -> Vec<String> {
     if moves.is_empty() {
         return vec!["the list of addresses is empty".to_owned()];
     }
+    let names = || all_nodes(document).map(|(name, _)| name.as_bytes());
     let warning = |old: String| {
+        if let Some(name) = old.strip_prefix(NODE_MARK) {
+            return no_node_is_called(name.as_bytes(), names());
+        }
         let rated =
             all_nodes(document).map(|node| (likeness(old.as_bytes(), node.1.as_bytes()), node));
         match rated
@@ -125,7 +137,9 @@ fn warnings(moves: &Moves, document: &Document) -> Vec<String> {
             None => format!("no node matches {old}"),
         }
     };
-    let mut unused = moves.unused(all_nodes(document).map(|(_, addr)| addr));
+    let texts = names().filter_map(|name| str::from_utf8(name).ok());
+    let mut unused =
+        moves.unused(all_nodes(document).map(|(_, addr)| addr)).chain(moves.unused_names(texts));
     let mut warnings: Vec<_> =
         unused.by_ref().take(MAX_REPORTED).map(|old| warning(old.to_string())).collect();
     let more = unused.count();

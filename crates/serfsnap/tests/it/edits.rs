@@ -1,5 +1,6 @@
 //! Tests of `compact`, `repair`, `prune`, `readdress`, `revive` and `set-clock`.
 
+mod chains;
 mod kernel;
 mod lists;
 mod lost_peers;
