@@ -82,6 +82,10 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// What the facts do not show.
     pub not_checked: Vec<String>,
+    /// A further warning if `retry_join` suggests a move. It is void if the machines have the planned addresses.
+    pub move_warning: Option<String>,
+    /// A further line of `not_checked` if configurations leave an address open. It is void in the same case.
+    pub open_addresses: Option<String>,
     /// Whether servers that were not given, and new ones at their addresses, may start only after the election.
     pub missing_start_later: bool,
     /// The snapshot that stands in for damaged logs, because no intact log reaches as far.
@@ -131,6 +135,8 @@ pub struct Circumstances<'a> {
     /// Returns the new form of `host:port`, if it has moved.
     ///
     /// A plan also asks for each server with its node id as the host. An IP address in that answer counts first.
+    /// Next counts the answer for `@` and the name of a node as the host, whose port is that of gossip.
+    /// A plan refuses to move an agent by its address to one that moves, too: an exchange needs the ids or the names.
     pub moved: &'a dyn Fn(&str) -> Option<String>,
     /// Judges gossip.
     pub reach: Reach<'a>,
@@ -272,6 +278,8 @@ pub struct Member {
     pub raft_address: Option<String>,
     /// Whether one of the operator's moves has given it its address.
     pub is_mapped: bool,
+    /// Its gossip address. A server that Raft does not know may have only this one.
+    pub gossip_address: Option<String>,
 }
 
 /// What an agent is in the newest log.

@@ -27,7 +27,7 @@ pub(crate) struct Arguments {
 /// What the operator knows beyond the files. `report` takes these flags, too.
 #[derive(Clone, clap::Args)]
 pub(crate) struct Flags {
-    /// Old and new address, host or network, such as 10.0.1.0/24=10.0.2.0/24; OLD can also be the node id of a server; may be repeated
+    /// Old and new address, host or network, such as 10.0.1.0/24=10.0.2.0/24; OLD can also be the node id of a server, or @NAME for any node; may be repeated
     #[arg(long, value_name = "OLD=NEW", value_parser = with_text)]
     map: Vec<(String, Map)>,
 

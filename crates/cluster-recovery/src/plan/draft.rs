@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use super::kept::Lowering;
 use super::{Action, Cause, Choices, Circumstances, Kind, Plan, Refusal, Restored, Step, Turn};
 use crate::details::Emptied;
-use crate::facts::{Config, Facts, Gossip, Node, Product, Raft, host_of};
+use crate::facts::{Config, Facts, Gossip, Node, Product, Raft, at_host_of, host_of};
 use crate::log::{Log, Server};
 
 /// The maximum number of names in a sentence.
@@ -301,14 +301,14 @@ impl<'a> Draft<'a> {
         (self.circumstances.moved)(address).unwrap_or_else(|| address.to_owned())
     }
 
-    /// Returns whether a recovery has put a node at an address in an agent's files, by a map with the present entry for it.
-    ///
-    /// With A=B and B=C, a recovery has put a client at B. The same map must not move it on to C.
-    pub(super) fn has_followed(&self, agent: &Agent<'_>, address: &str) -> bool {
-        let Some(applied) = &agent.facts.details.gossip.applied_map else { return false };
-        let Some(Some(next)) = applied.entries.get(address) else { return false };
-        (self.circumstances.moved)(address).as_ref() == Some(next)
-            && applied.entries.values().flatten().any(|new| new == address)
+    /// Returns the new address of the node with this name, which is at `address`, if a move has that name.
+    pub(super) fn moved_by_name(&self, name: &str, address: &str) -> Option<String> {
+        (self.circumstances.moved)(&at_host_of(address, &format!("@{name}:")))
+    }
+
+    /// Returns the address of a node after the moves.
+    pub(super) fn node_after_move(&self, Node { name, address }: &Node) -> String {
+        self.moved_by_name(name, address).unwrap_or_else(|| self.after_move(address))
     }
 
     /// Turns a name of Consul's WAN, such as `s2.dc1`, into the node name, if the given servers are of that datacenter.
@@ -388,15 +388,6 @@ impl<'a> Agent<'a> {
     /// Returns whether it is a server that will start without a log.
     pub(super) fn lacks_log(&self) -> bool {
         self.facts.is_server && self.log.is_none()
-    }
-
-    /// Returns whether its gossip snapshot is as a recovery has written it. No agent leaves itself out of its nodes.
-    pub(super) fn has_edited_snapshot(&self) -> bool {
-        let gossip = &self.facts.gossip;
-        gossip
-            .owner
-            .as_ref()
-            .is_some_and(|own| gossip.alive.iter().all(|node| node.name != own.name))
     }
 
     /// Returns the term of a store without entries that stays, or 0.

@@ -67,6 +67,7 @@ impl Draft<'_> {
             emptied: agent.emptied.clone(),
             raft_address: self.in_raft(at).map(str::to_owned),
             is_mapped: agent.is_mapped,
+            gossip_address: agent.gossip.clone(),
         }
     }
 
@@ -96,7 +97,7 @@ impl Draft<'_> {
             agent.log.is_some() && agent.config().is_some_and(|config| config.rpc_address.is_none())
         });
         if !open.is_empty() {
-            self.plan.not_checked.push(format!(
+            self.plan.open_addresses = Some(format!(
                 "the address of {open}, which the configuration leaves open: if it has changed, add --map"
             ));
         }

@@ -31,14 +31,6 @@ struct Need {
     faults: Vec<Fault>,
 }
 
-/// Where the map moves the servers of Raft.
-struct Moves {
-    /// The given servers that move, each with its new host.
-    of_given: Vec<(usize, String)>,
-    /// The new hosts of all servers that Raft has ever had.
-    new_hosts: BTreeSet<String>,
-}
-
 /// Why an agent may not find the others.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
@@ -63,10 +55,9 @@ pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), Refusal>
             agent.waits = false;
         }
     }
-    let moves = Moves::of(draft);
     let in_both_pools = |draft: &Draft<'_>, lost: &LostNodes| {
-        let wan: Vec<_> = (0..agents.len()).map(|at| wan_need(draft, at, lost, &moves)).collect();
-        (needs(draft, &agents, lost, &moves), wan)
+        let wan: Vec<_> = (0..agents.len()).map(|at| wan_need(draft, at, lost)).collect();
+        (needs(draft, &agents, lost), wan)
     };
     let (mut needs, mut wan) = in_both_pools(draft, &LostNodes::default());
     let is_untouched = draft.plan.steps.iter().all(|step| step.action.file().is_none())
@@ -106,8 +97,7 @@ pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), Refusal>
         if wan.writes() {
             let agent = &draft.agents[at];
             let owner = agent.facts.wan_gossip.owner.as_ref();
-            let owner = owner
-                .map(|owner| moved_in_wan(draft, agent, owner, moves.arrived_hosts(draft, agent)));
+            let owner = owner.map(|owner| moved_in_wan(draft, owner));
             step(draft, at, Product::WAN_SNAPSHOT, owner, &wan);
         }
     }
@@ -118,7 +108,7 @@ pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), Refusal>
 }
 
 /// Returns what each of the agents needs in the pool through which the servers find each other.
-fn needs(draft: &Draft<'_>, agents: &[Agent<'_>], lost: &LostNodes, moves: &Moves) -> Vec<Need> {
+fn needs(draft: &Draft<'_>, agents: &[Agent<'_>], lost: &LostNodes) -> Vec<Need> {
     let first: Vec<_> = (0..agents.len()).filter(|at| agents[*at].turn() == Turn::First).collect();
     // A copied snapshot gives an agent the name of another one. The server with the log is the real one, and comes last.
     let with_log = agents.iter().filter(|agent| agent.log.is_some());
@@ -148,7 +138,7 @@ fn needs(draft: &Draft<'_>, agents: &[Agent<'_>], lost: &LostNodes, moves: &Move
         if agent.turn() != Turn::First && unreached.len() < first.len() {
             unreached.clear();
         }
-        let mut need = corrections(draft, agent, &addresses, lost, moves);
+        let mut need = corrections(draft, agent, &addresses, lost);
         need.faults.extend((first.is_empty() && is_alone(agent)).then_some(Fault::NoPeer));
         need.add_servers(agent, agents, &unreached);
         // A single server has no peer that its old names could hide, unless emptied ones may start before it.
@@ -192,12 +182,11 @@ fn corrections(
     agent: &Agent<'_>,
     addresses: &BTreeMap<&str, &str>,
     lost: &LostNodes,
-    moves: &Moves,
 ) -> Need {
-    let (mut need, arrived) = (Need::default(), moves.arrived_hosts(draft, agent));
+    let mut need = Need::default();
     for known in agent.facts.gossip.alive.iter().filter(|known| !is_own(agent, known)) {
         let address = addresses.get(known.name.as_str()).map(|address| (*address).to_owned());
-        let address = address.unwrap_or_else(|| moved_once(draft, agent, &known.address, arrived));
+        let address = address.unwrap_or_else(|| draft.node_after_move(known));
         if lost.lan.contains(&known.name) {
             need.forget(known);
         } else if Some(&address) == agent.gossip.as_ref() {
@@ -213,50 +202,6 @@ fn corrections(
     need
 }
 
-impl Moves {
-    fn of(draft: &Draft<'_>) -> Self {
-        let new_host = |old: &str| {
-            let new = draft.after_move(old);
-            (host_of(&new) != host_of(old)).then(|| host_of(&new).to_owned())
-        };
-        let servers = (0..draft.agents.len()).filter(|at| draft.agents[*at].facts.is_server);
-        let known: BTreeSet<_> = draft.ever_known().iter().map(|it| it.address.as_str()).collect();
-        Self {
-            of_given: servers.filter_map(|at| Some((at, new_host(draft.in_raft(at)?)?))).collect(),
-            new_hosts: known.into_iter().filter_map(new_host).collect(),
-        }
-    }
-
-    /// Returns the new hosts of the servers that the map moves, if an agent's snapshots may be from after that move.
-    ///
-    /// With the map A=B and B=C, an earlier recovery has put a lost server from A at B. It must not move on to C.
-    fn arrived_hosts(&self, draft: &Draft<'_>, agent: &Agent<'_>) -> &BTreeSet<String> {
-        static NONE: BTreeSet<String> = BTreeSet::new();
-        let Gossip { owner, alive, .. } = &agent.facts.gossip;
-        let shows_move = |node: &Node| {
-            let host = host_of(&node.address);
-            self.of_given.iter().any(|(at, new)| new == host && is_own(&draft.agents[*at], node))
-        };
-        if agent.has_edited_snapshot() || owner.iter().chain(alive).any(shows_move) {
-            &self.new_hosts
-        } else {
-            &NONE
-        }
-    }
-}
-
-/// Returns the address of a node that was not given, after the map unless it has [`arrived`](Moves::arrived_hosts), or the
-/// snapshot of `agent` has followed that entry.
-fn moved_once(
-    draft: &Draft<'_>,
-    agent: &Agent<'_>,
-    address: &str,
-    arrived: &BTreeSet<String>,
-) -> String {
-    let stays = arrived.contains(host_of(address)) || draft.has_followed(agent, address);
-    if stays { address.to_owned() } else { draft.after_move(address) }
-}
-
 /// Returns whether the agents would need nothing under the names that they have recorded, but do under the configured ones.
 ///
 /// A flag can override the name in a configuration, so that name proves nothing. If s1 has always run with `-node s1`
@@ -270,7 +215,7 @@ fn is_only_renamed(draft: &Draft<'_>, configured: &[Need]) -> bool {
     for agent in &mut recorded {
         agent.name = other_name(agent).map(str::to_owned).or_else(|| agent.name.take());
     }
-    let needs = needs(draft, &recorded, &LostNodes::default(), &Moves::of(draft));
+    let needs = needs(draft, &recorded, &LostNodes::default());
     needs.iter().all(|need| need.faults.is_empty())
 }
 
@@ -328,16 +273,14 @@ fn other_name<'a>(agent: &Agent<'a>) -> Option<&'a str> {
 }
 
 /// Moves the nodes of Consul's WAN. The servers of one datacenter join it by themselves, so none is added.
-fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes, moves: &Moves) -> Need {
+fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes) -> Need {
     let agent = &draft.agents[at];
     let facts = agent.facts;
     let Gossip { owner, alive, .. } = &facts.wan_gossip;
     let (gone, others): (Vec<_>, Vec<_>) = alive.iter().partition(|it| lost.wan.contains(&it.name));
     let others =
         others.into_iter().filter(|known| owner.as_ref().is_none_or(|own| own.name != known.name));
-    let arrived = moves.arrived_hosts(draft, agent);
-    let relocated =
-        |known: &Node| Some(moved_in_wan(draft, agent, known, arrived)).filter(|new| new != known);
+    let relocated = |known: &Node| Some(moved_in_wan(draft, known)).filter(|new| new != known);
     let mut need = Need { set: others.filter_map(relocated).collect(), ..Need::default() };
     for node in gone {
         need.forget(node);
@@ -351,12 +294,7 @@ fn wan_need(draft: &Draft<'_>, at: usize, lost: &LostNodes, moves: &Moves) -> Ne
 ///
 /// A given server takes its entry along if that has the host which Raft has for it, or the one that it has recorded in
 /// the LAN, as after a recovery with a wrong map. An entry at another host is an address for the WAN alone.
-fn moved_in_wan(
-    draft: &Draft<'_>,
-    agent: &Agent<'_>,
-    known: &Node,
-    arrived: &BTreeSet<String>,
-) -> Node {
+fn moved_in_wan(draft: &Draft<'_>, known: &Node) -> Node {
     let short = without_suffix(&known.name);
     let server = draft.agents.iter().position(|other| other.name.as_deref() == Some(short));
     let now = server.and_then(|server| draft.agents[server].gossip.as_deref());
@@ -367,7 +305,7 @@ fn moved_in_wan(
         || server.and_then(|server| draft.in_raft(server)).is_some_and(is_there);
     let address = match now {
         Some(now) if follows => at_host_of(&known.address, now),
-        _ => moved_once(draft, agent, &known.address, arrived),
+        _ => draft.node_after_move(known),
     };
     Node { name: known.name.clone(), address }
 }

@@ -147,19 +147,20 @@ fn fitting_id<'a>(
     log: &'a Log,
     servers: impl Iterator<Item = &'a Server>,
 ) -> Option<&'a str> {
-    let servers: BTreeMap<&str, &str> = servers
+    let servers: BTreeMap<&str, &Server> = servers
         .filter(|server| is_id(&server.id))
-        .map(|server| (server.id.as_str(), server.address.as_str()))
+        .map(|server| (server.id.as_str(), server))
         .collect();
     let only = |fits: &dyn Fn(&str, &str) -> bool| {
-        let mut fitting = servers.iter().filter(|(id, address)| fits(id, address));
+        let mut fitting = servers.iter().filter(|(id, server)| fits(id, &server.address));
         fitting.next().filter(|_| fitting.next().is_none()).map(|(id, _)| *id)
     };
+    let moved = |id: &str| lost::after_move(draft, servers[id]);
     let at = |own: &str| {
         let is_at_host = |address: &str| host_of(address) == host_of(own);
         only(&|_, address| address == own)
             .or_else(|| only(&|_, address| is_at_host(address)))
-            .or_else(|| only(&|_, address| is_at_host(&draft.after_move(address))))
+            .or_else(|| only(&|id, _| is_at_host(&moved(id))))
     };
     let cut = agent.id.as_deref().filter(|id| !is_id(id)).map(|id| id.trim_end_matches('?'));
     let configured = agent.config().and_then(|config| config.rpc_address.as_deref());
@@ -177,7 +178,7 @@ fn fitting_id<'a>(
     let has_no_id = agent.id.as_deref().is_none_or(|id| !is_claimed(id));
     // After a shift, the configured address is the one that Raft has for another server.
     let by_configuration = || {
-        let id = only(&|_, address| Some(draft.after_move(address).as_str()) == configured);
+        let id = only(&|id, _| Some(moved(id).as_str()) == configured);
         id.filter(|id| agent.has_id(id) || !is_claimed(id))
     };
     cut.filter(|cut| cut.len() >= MIN_PREFIX)

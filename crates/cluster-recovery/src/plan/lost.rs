@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{Agent, Draft, listed};
 use super::{Missing, Question, Refusal};
-use crate::facts::{Node, PeersFile, Raft, host_of, without_suffix};
+use crate::facts::{Node, PeersFile, Raft, at_host_of, host_of, is_id, without_suffix};
 use crate::log::{Log, Position, Server};
 
 /// The minimum number of characters that identify an id: its first group, 32 random bits.
@@ -300,6 +300,17 @@ pub(super) fn name_of<'a>(draft: &Draft<'a>, server: &Server) -> Option<&'a str>
     name.or_else(|| Some(&draft.node_of(&server.address, holder)?.name)).map(String::as_str)
 }
 
+/// Returns the RPC address of a server of Raft after the moves, which may have its id, its name or its address.
+pub(super) fn after_move(draft: &Draft<'_>, server: &Server) -> String {
+    let by_id = at_host_of(&server.address, &server.id);
+    let by_name = || {
+        let gossip = draft.moved_by_name(name_of(draft, server)?, &server.address)?;
+        Some(at_host_of(&server.address, &gossip))
+    };
+    let by_id = (draft.circumstances.moved)(&by_id).filter(|_| is_id(&server.id));
+    by_id.or_else(by_name).unwrap_or_else(|| draft.after_move(&server.address))
+}
+
 fn is_agent(word: &str, agent: &Agent<'_>) -> bool {
     let is_label = plain(agent.label) == word || plain(&place(agent)) == word;
     let is_named = agent.name.as_deref().is_some_and(|name| is_name(word, name));
@@ -320,7 +331,7 @@ fn known_with_words<'a>(draft: &Draft<'a>) -> Vec<(&'a Server, impl Fn(&str) -> 
 /// Returns a test for the words that mean a server. The snapshots are searched only once for all words.
 fn words_of<'a>(draft: &Draft<'a>, server: &Server) -> impl Fn(&str) -> bool + use<'a> {
     let (id, name, port) = (server.id.clone(), name_of(draft, server), draft.product.gossip_port());
-    let addresses = [server.address.clone(), draft.after_move(&server.address)];
+    let addresses = [server.address.clone(), after_move(draft, server)];
     let addresses = addresses.map(|address| (draft.node_at(&address), address));
     move |word| {
         let is_address = |(node, address): &(Option<&Node>, String)| {
@@ -346,7 +357,7 @@ pub(super) fn is_same(draft: &Draft<'_>, agent: &Agent<'_>, server: &Server) -> 
     let name = agent.name.as_deref().or(folder).unwrap_or_default();
     agent.has_id(&server.id)
         || (agent.log.is_none()
-            && (agent.rpc == Some(draft.after_move(&server.address))
+            && (agent.rpc == Some(after_move(draft, server))
                 || draft
                     .first
                     .is_some_and(|first| first.agents[agent.number].servers.contains(server))

@@ -24,9 +24,13 @@ pub enum Question {
     Side(Vec<Side>),
     /// At which of the places that the files show will the agents start?
     Moves(Vec<MoveAnswer>),
+    /// Have the agents made the moves of a map in which a new address is also an old one?
+    ///
+    /// The moves of each answer take the place of those entries. Only the caller sees all entries, and so asks this.
+    ChainedMap(Vec<MoveAnswer>),
     /// Where will these servers start? No file shows it.
     ///
-    /// Each has its number, and the old host for its move: its host in Raft, or its node id if that would be ambiguous.
+    /// Each has its number, and the old host for its move: its node id, or else its host in Raft.
     Addresses(Vec<(usize, String)>),
     /// Where will these servers start? Their machines cannot use the planned addresses.
     ///
@@ -51,7 +55,7 @@ pub enum Question {
 pub struct MoveAnswer {
     /// A sentence for people, which names the addresses. It quotes names from files, so escape it for a terminal.
     pub condition: String,
-    /// The old and new hosts. An old one may be a node id; see [`Circumstances::moved`](crate::Circumstances::moved).
+    /// The old and new hosts. An old one may be a node id or a name; see [`Circumstances::moved`](crate::Circumstances::moved).
     pub moves: Vec<(String, String)>,
 }
 
@@ -103,6 +107,14 @@ impl Refusal {
     #[must_use]
     pub fn asking(self, question: Question) -> Self {
         Self { question: Some(question), ..self }
+    }
+}
+
+impl MoveAnswer {
+    /// Returns an answer to a question that the caller asks.
+    #[must_use]
+    pub const fn new(condition: String, moves: Vec<(String, String)>) -> Self {
+        Self { condition, moves }
     }
 }
 

@@ -33,6 +33,7 @@ struct Outage {
     choices: Choices,
     /// Further old and new hosts, by their last numbers in 10.0.1.0/24.
     map: Vec<(usize, usize)>,
+    by_node: Vec<(usize, usize)>,
 }
 
 fn id(n: usize) -> String {
@@ -135,6 +136,7 @@ fn cluster(product: Product, size: usize) -> Outage {
         lost: Vec::new(),
         choices: Choices::default(),
         map: Vec::new(),
+        by_node: Vec::new(),
     }
 }
 
@@ -192,8 +194,18 @@ impl Outage {
         Self { map: map.into(), ..self }
     }
 
+    /// Moves each of these servers to a host by its id and its name.
+    fn by_node(self, by_node: &[(usize, usize)]) -> Self {
+        Self { by_node: by_node.into(), ..self }
+    }
+
     fn plan(&self) -> Plan {
         let moved = |address: &str| {
+            let (host, port) = address.rsplit_once(':')?;
+            let is_named = |number: usize| host == id(number) || host == format!("@s{number}");
+            if let Some((_, new)) = self.by_node.iter().find(|(number, _)| is_named(*number)) {
+                return Some(format!("10.0.1.{new}:{port}"));
+            }
             let port = |old: usize| address.strip_prefix(&format!("10.0.1.{old}:"));
             if let Some((port, new)) =
                 self.map.iter().find_map(|(old, new)| Some((port(*old)?, new)))
@@ -586,7 +598,10 @@ fn an_address_is_never_guessed_for_a_peers_file() {
     outage.moved(ALL).check(PEERS_FOR_ALL);
     let template = cluster(Nomad, 1).with(&[1], |facts| _ = config(facts)).plan();
     assert!(
-        template.not_checked[0].contains("the address of s1, which the configuration leaves open")
+        template
+            .open_addresses
+            .unwrap()
+            .contains("the address of s1, which the configuration leaves open")
     );
     let advertising = |address: &'static str| {
         cluster(Nomad, 3)
@@ -727,7 +742,7 @@ fn restored_backups_get_a_start_order_and_no_change() {
 #[test]
 fn a_server_at_the_address_of_another_voter_never_counts_twice() {
     for product in [Consul, Nomad] {
-        let swapped = cluster(product, 3).map(&[(1, 2), (2, 1)]);
+        let swapped = cluster(product, 3).by_node(&[(1, 2), (2, 1)]);
         swapped.check(PEERS_FOR_ALL);
         swapped
             .with(&[1], ending(2, 30))
@@ -1044,7 +1059,7 @@ fn a_server_that_returns_after_its_entries_were_compacted_is_not_overwritten_una
 
 #[test]
 fn an_old_address_that_leads_to_another_server_is_no_contact() {
-    let shifted = cluster(Consul, 3).map(&[(1, 2), (2, 8), (3, 1)]);
+    let shifted = cluster(Consul, 3).by_node(&[(1, 2), (2, 8), (3, 1)]);
     let plan = shifted.with(&[3], |facts| facts.gossip.alive = vec![node(2), node(3)]).plan();
     let has_s1 =
         |action: &Action| matches!(action, Action::EditSnapshot { set, .. } if set[0].name == "s1");
@@ -1053,15 +1068,18 @@ fn an_old_address_that_leads_to_another_server_is_no_contact() {
 
 #[test]
 fn a_rotation_of_addresses_removes_both_lost_servers() {
-    let rotated =
-        cluster(Nomad, 3).without(&[1, 2]).lost(&[&id(1), &id(2)]).map(&[(1, 3), (2, 1), (3, 2)]);
+    let rotated = cluster(Nomad, 3).without(&[1, 2]).lost(&[&id(1), &id(2)]).by_node(&[
+        (1, 3),
+        (2, 1),
+        (3, 2),
+    ]);
     rotated.check_gossip("s3 -s1-s2, s3 peers=3");
 }
 
 #[test]
 fn a_server_does_not_take_the_name_of_the_node_whose_address_it_gets() {
     let emptied = cluster(Consul, 3)
-        .map(&[(1, 8), (3, 1)])
+        .by_node(&[(1, 8), (3, 1)])
         .with(&[3], |facts| facts.gossip = Gossip::default());
     let plan =
         emptied.with(&[1, 2], |facts| facts.gossip.alive.retain(|known| *known != node(3))).plan();

@@ -441,8 +441,7 @@ fn retry_join_can_show_a_move() {
         let mut servers = Servers::new(Consul);
         servers.configs = [config; 3].map(Into::into);
         let plan = servers.plan();
-        let warning = plan.warnings.iter().find(|text| text.contains("seem to have moved"));
-        warning.map(|text| text.split('`').nth(1).unwrap().to_owned())
+        plan.move_warning.map(|text| text.split('`').nth(1).unwrap().to_owned())
     };
     let moved = r#"retry_join = ["10.0.2.11", "10.0.2.12:8301", "10.0.2.77"]"#;
     let map = "--map 10.0.1.11=10.0.2.11 --map 10.0.1.12=10.0.2.12 --map 10.0.1.13=NEW";

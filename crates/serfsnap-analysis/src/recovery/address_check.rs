@@ -58,7 +58,7 @@ impl<'a> AddressCheck<'a> {
     pub(super) fn new(given: &'a [NamedAgent], mapping: &Mapping, plan: &'a Plan) -> Self {
         let members = plan.agents.iter().filter(|member| given[member.agent].facts.is_server);
         let mut members: Vec<_> =
-            members.filter_map(|it| Some((it, ip_of(it.address.as_ref()?)?))).collect();
+            members.filter_map(|it| Some((it, planned_ip(it, plan)?))).collect();
         members.sort_by_key(|(member, _)| member.agent);
         let is_mixed = members.iter().any(|(_, ip)| !ip.is_loopback());
         let check = |&(member, planned): &(&'a Member, IpAddr)| {
@@ -79,8 +79,9 @@ impl<'a> AddressCheck<'a> {
                 (id.clone(), mapping.apply(&as_address(id)).is_some_and(|it| is_at(&it, planned)))
             } else {
                 let known = known_addresses(&given[member.agent], member);
-                let mut by_host = mapping.flags.iter().filter(|map| !map.old().is_network());
-                let is_named = by_host.any(|map| leads_to(map, &known, planned));
+                // A recovery can remove the id or the address that the entry has as its OLD.
+                let mut news = mapping.flags.iter().filter_map(|map| map.new_host()?.ip());
+                let is_named = news.any(|new| new == planned);
                 (host_of(&known[0]).to_owned(), is_named)
             };
             Checked { member, planned, key, finding, is_confirmed }
@@ -125,6 +126,14 @@ impl<'a> AddressCheck<'a> {
             .then(|| format!("whether the machine of {} has the planned address", joined(&titles)))
     }
 
+    /// Returns whether each server has an address, and its machine was seen to have it. Every machine has loopback.
+    pub(super) fn all_fit(&self) -> bool {
+        let fits =
+            |it: &&Checked<'_>| matches!(it.finding, Finding::Present) && !it.planned.is_loopback();
+        let servers = self.given.iter().filter(|given| given.facts.is_server).count();
+        servers > 0 && self.servers.iter().filter(fits).count() == servers
+    }
+
     /// Returns the servers for which the plan is refused.
     pub(super) fn refused(&self) -> impl Iterator<Item = &Checked<'a>> {
         self.servers.iter().filter(|server| server.is_refused())
@@ -134,7 +143,8 @@ impl<'a> AddressCheck<'a> {
     pub(super) fn is_placed_by(&self, server: &Checked<'_>, map: &Map) -> bool {
         let mut known = known_addresses(&self.given[server.member.agent], server.member);
         known.extend(server.member.id.as_deref().map(as_address));
-        server.member.is_mapped && leads_to(map, &known, server.planned)
+        let has_name = matches!(map, Map::Node(name, ..) if *name == server.member.title);
+        server.member.is_mapped && (has_name || leads_to(map, &known, server.planned))
     }
 
     /// Returns the address at which a server will start if its machine stays as it is, unless several are possible.
@@ -196,6 +206,16 @@ impl AddressWarning {
     }
 }
 
+/// Returns the IP address at which a plan starts a server.
+///
+/// One that has lost its log and its id has no address in Raft, but the plan gives the others its gossip address.
+/// That of a copy may be the address of its original.
+fn planned_ip(member: &Member, plan: &Plan) -> Option<IpAddr> {
+    let is_original = |other: &Member| other.agent != member.agent && other.title == member.title;
+    let own = || member.gossip_address.as_ref().filter(|_| !plan.agents.iter().any(is_original));
+    ip_of(member.address.as_ref().or_else(own)?)
+}
+
 /// Looks for a planned address, which is not on loopback, on the machine of a server.
 fn compare<'a>(
     given: &'a [NamedAgent],
@@ -230,7 +250,11 @@ fn has_left_network(member: &Member, plan: &Plan) -> bool {
 /// Returns the addresses of a server's last run, of Raft and of the plan, in this order.
 fn known_addresses(agent: &NamedAgent, member: &Member) -> Vec<String> {
     let last = agent.facts.gossip.owner.iter().map(|owner| &owner.address);
-    last.chain(&member.raft_address).chain(&member.address).cloned().collect()
+    last.chain(&member.raft_address)
+        .chain(&member.address)
+        .chain(&member.gossip_address)
+        .cloned()
+        .collect()
 }
 
 /// Returns whether an entry of the map, taken alone, moves one of these addresses to an IP address.

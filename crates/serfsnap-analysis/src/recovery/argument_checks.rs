@@ -12,12 +12,12 @@ use super::earlier_maps::{self, planned};
 use super::gather::NamedAgent;
 use super::input_summary::time_text;
 use super::long_lists::LongLists;
-use super::mapping::{Mapping, addresses, as_address};
+use super::mapping::{Mapping, addresses, as_address, chains, names};
 
 /// The maximum time between the facts of one plan. Those of an outage are gathered within minutes or hours.
 const MAX_SPREAD_SECONDS: u64 = 24 * 3600;
 
-/// Returns the first reason to stop, and adds warnings to the plan.
+/// Returns the first reason to stop, and adds warnings to the plan. Withdraws it if the map has a chain.
 pub(super) fn check(
     given: &[NamedAgent],
     lists: &LongLists,
@@ -26,6 +26,11 @@ pub(super) fn check(
     plan: &mut Plan,
 ) -> Result<(), String> {
     check_times(given, now, plan)?;
+    if let Some(refusal) = chains::refusal(given, lists, mapping, plan) {
+        // The checks below would judge a map without those entries.
+        plan.withdraw(refusal);
+        return Ok(());
+    }
     if plan.product.is_some() && mapping.is_given() {
         check_map(given, lists, mapping, plan)?;
     }
@@ -110,12 +115,19 @@ fn check_map(
         .chain(facts.clone().filter_map(|it| it.id.as_ref().filter(|_| it.is_server)))
         .map(|id| as_address(id))
         .collect();
+    let names = facts.clone().flat_map(names).chain(packed.iter().map(|node| node.name.as_str()));
     let addresses = facts.flat_map(addresses).chain(packed.iter().map(|node| &node.address));
     let addresses = addresses.chain(confirmed).chain(&ids);
     let addresses = addresses.filter_map(|it| Addr::new(it.as_bytes()).ok());
-    let unused: Vec<_> = mapping.moves.unused(addresses).collect();
+    let unused: Vec<_> =
+        mapping.moves.unused(addresses).chain(mapping.moves.unused_names(names)).collect();
     let advice = "check that OLD comes first, and that a network has its /length";
     if let Some(old) = mapping.flags.iter().map(Map::old).find(|old| unused.contains(old)) {
+        if old.is_node() {
+            return Err(format!(
+                "no node in the files matches {old} of --map; give its whole name, as `serfsnap inspect` prints it"
+            ));
+        }
         // A server that has run at its new address may have no trace of the old one. A reversed entry looks the same.
         return Err(format!(
             "no address in the files matches {old} of --map; {advice}; if the server has already run at its new \

@@ -77,7 +77,9 @@ pub struct Case {
 /// The result of comparing the addresses of a plan with those of the machines.
 #[derive(PartialEq, Eq)]
 pub(super) enum Addresses {
-    /// Each machine has its address, or the plan is refused for another reason.
+    /// The machine of each server was seen to have its address.
+    Fit,
+    /// There is nothing to compare, as on loopback, or the plan is refused for another reason.
     Settled,
     /// The verdict holds only if the machines have addresses that they were not seen to have.
     Unchecked,
@@ -139,7 +141,7 @@ impl Options {
             Ok(Case {
                 offers,
                 fill_in: options.fill_in(&plan, paths),
-                applied_map: mapping.applied(&given, &lists, &plan),
+                applied_map: mapping.applied(&given, &plan),
                 addresses,
                 address_warnings,
                 given,
@@ -365,9 +367,16 @@ fn note_addresses(given: &[NamedAgent], flags: &Flags, plan: &mut Plan) -> (Addr
             kept.unwrap_or_else(|_| flags.clone()).options,
         );
     }
-    let limit = AddressCheck::new(given, &flags.mapping, plan).limit();
-    let limit = limit.filter(|_| plan.refusal.is_none());
-    let addresses = if limit.is_some() { Addresses::Unchecked } else { Addresses::Settled };
-    plan.not_checked.splice(..0, limit);
+    let check = AddressCheck::new(given, &flags.mapping, plan);
+    let (addresses, limit) = match check.limit() {
+        _ if plan.refusal.is_some() => (Addresses::Settled, None),
+        None if check.all_fit() => (Addresses::Fit, None),
+        None => (Addresses::Settled, None),
+        limit => (Addresses::Unchecked, limit),
+    };
+    if addresses != Addresses::Fit {
+        plan.warnings.extend(plan.move_warning.take());
+        plan.not_checked.splice(..0, limit.into_iter().chain(plan.open_addresses.take()));
+    }
     (addresses, flags.options.clone())
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cluster_recovery::{Action, Facts, Gossip, Member, Node, Plan, Role, host_of};
+use cluster_recovery::{Action, Facts, Gossip, Member, Node, Plan, host_of};
 
 use super::arrivals::without_suffix;
 use super::gather::NamedAgent;
@@ -10,10 +10,6 @@ use super::journal::Journal;
 use super::long_lists::LongLists;
 use super::mapping::Mapping;
 use super::undo_record::undo_command;
-
-/// The ways on from a map that the servers have already followed. Only a node id means the same server in every history.
-const AFTER_A_FOLLOWED_MAP: &str = "leave out --map, or, if it has moved again, name only the new moves, and each new \
-     host as --map NODEID=ADDRESS";
 
 /// Returns the first reason to stop.
 pub(super) fn check(
@@ -29,9 +25,6 @@ pub(super) fn check(
         let Some(member) = plan.agents.iter().find(|member| member.agent == agent) else {
             continue;
         };
-        if member.role == Role::Client && journal.after.is_some() {
-            check_client(&given.facts, journal, mapping)?;
-        }
         if journal.has_left(&given.facts) {
             let applied = journal.applied_map.as_ref().filter(|applied| mapping.is(applied));
             // The plan keeps the servers where this map has put them, but the map may differ for other nodes.
@@ -43,13 +36,9 @@ pub(super) fn check(
                 })
             };
             check_correction(agent, journal, is_kept, lists, mapping, plan)?;
-            if applied.is_some() {
-                continue;
-            }
         } else if given.past.is_some() {
             check_repetition(member, &given.facts, journal, lists, mapping)?;
         }
-        check_old_move(member, &given.facts, journal, mapping)?;
     }
     Ok(())
 }
@@ -59,7 +48,7 @@ fn arrival(given: &NamedAgent, mapping: &Mapping) -> Option<Node> {
     let journal = given.journal.as_ref().or(given.past.as_ref());
     let left = journal.filter(|journal| journal.has_left(&given.facts));
     let own = left.map_or(&given.facts, |journal| &journal.before).gossip.owner.as_ref()?;
-    let address = mapping.apply(&own.address).unwrap_or_else(|| own.address.clone());
+    let address = mapping.apply_to(own).unwrap_or_else(|| own.address.clone());
     Some(Node { name: own.name.clone(), address })
 }
 
@@ -94,7 +83,7 @@ fn check_correction(
             || names.into_iter().any(|name| places.contains(&(name, host_of(&node.address))))
     };
     for (old, wrong) in changes(&before, &after).filter(|(_, now)| !is_confirmed(now)) {
-        let Some(address) = mapping.apply(&old.address) else { continue };
+        let Some(address) = mapping.apply_to(old) else { continue };
         let right = Node { name: wrong.name.clone(), address };
         if right != *wrong && written.binary_search(&&right).is_err() && !is_removed(&wrong.name) {
             return Err(format!(
@@ -109,7 +98,9 @@ fn check_correction(
     Ok(())
 }
 
-/// Refuses a map that has been carried out, if it would move the servers once more, as an exchange does.
+/// Refuses a map that has been carried out, if it would move a server once more.
+///
+/// Until a leader corrects Raft, the entry for its address there can be meant for another server, which last ran at it.
 fn check_repetition(
     member: &Member,
     facts: &Facts,
@@ -122,7 +113,7 @@ fn check_repetition(
     };
     // Another map can share an entry with the earlier one, but then some node is not where it would have put it.
     let is_as_mapped = |(old, now): (&Node, &Node)| {
-        mapping.apply(&old.address).as_ref().unwrap_or(&old.address) == &now.address
+        mapping.apply_to(old).as_ref().unwrap_or(&old.address) == &now.address
     };
     let (before, facts) = (lists.unpacked(&journal.before), lists.unpacked(facts));
     let applied = journal.applied_map.as_ref().filter(|applied| mapping.is(applied));
@@ -130,53 +121,14 @@ fn check_repetition(
         Some(address) => host_of(address) == host_of(&own.address),
         None => old != own && pairs(&before.gossip, &facts.gossip).all(is_as_mapped),
     };
-    // Until Raft has the new address, the plan takes an exchange for done, although the operator may mean a second one.
-    let again = mapping.apply(&own.address).filter(|_| member.raft_address != member.address);
-    let (host, next) = (host_of(&own.address), planned(member));
-    let mut places = next.into_iter().chain(&again);
-    // A configuration confirms no move that the plan leaves out.
-    let is_kept = next.is_some_and(|next| host_of(next) == host);
-    let left_out = again.as_deref().map(host_of).filter(|again| is_kept && *again != host);
-    match places.find_map(|next| other_host(next, &facts, own)).or(left_out).filter(|_| has_arrived)
-    {
+    match planned(member).and_then(|next| other_host(next, &facts, own)).filter(|_| has_arrived) {
         Some(next) => Err(format!(
-            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}{}; \
-             {AFTER_A_FOLLOWED_MAP}",
-            own.name,
-            own.address,
-            &own.address[host.len()..]
+            "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}; leave out --map, \
+             or, if it has moved again, name only the new moves, and each new host as --map NODEID=ADDRESS",
+            own.name, own.address
         )),
         None => Ok(()),
     }
-}
-
-/// Refuses a map that has been carried out, if it would move a client once more.
-///
-/// After a second exchange, the snapshot would have the other client at this one's address. It would join itself.
-fn check_client(facts: &Facts, journal: &Journal, mapping: &Mapping) -> Result<(), String> {
-    let (Some(old), Some(own)) = (&journal.before.gossip.owner, &facts.gossip.owner) else {
-        return Ok(());
-    };
-    let has_arrived = mapping.apply(&old.address).as_ref() == Some(&own.address);
-    let again = mapping.apply(&own.address).filter(|_| has_arrived);
-    let Some(next) = again.filter(|next| other_host(next, facts, own).is_some()) else {
-        return Ok(());
-    };
-    let way_on = match &facts.details.gossip.applied_map {
-        // The plan leaves the client where it is.
-        Some(applied) if applied.entries.get(&own.address) == Some(&Some(next.clone())) => {
-            return Ok(());
-        }
-        _ if journal.has_left(facts) => undo_first(journal),
-        _ => format!(
-            "leave out --map, or, if it has moved again, add --config, or first move {} out of the data directory",
-            journal.folder.display()
-        ),
-    };
-    Err(format!(
-        "an earlier recovery has moved {} to {} by this map, which would now move it on to {next}; {way_on}",
-        own.name, own.address
-    ))
 }
 
 fn undo_first(journal: &Journal) -> String {
@@ -184,35 +136,6 @@ fn undo_first(journal: &Journal) -> String {
         "undo that recovery on every machine first, here with `{}`",
         undo_command(&journal.folder)
     )
-}
-
-/// Refuses a map that a server had followed before a recovery, if the plan would move the server once more.
-///
-/// The recovery has dropped the old address from Raft and from the gossip snapshot, so only its journal shows the move.
-fn check_old_move(
-    member: &Member,
-    facts: &Facts,
-    journal: &Journal,
-    mapping: &Mapping,
-) -> Result<(), String> {
-    let before = &journal.before.gossip;
-    let Some(own) = &before.owner else { return Ok(()) };
-    let Some(next) = planned(member).and_then(|next| other_host(next, facts, own)) else {
-        return Ok(());
-    };
-    let has_followed = |old: &Node| {
-        old.name == own.name && mapping.apply(&old.address).as_ref() == Some(&own.address)
-    };
-    let is_still_there = facts.gossip.owner.as_ref().is_none_or(|now| now == own);
-    if is_still_there && before.former.iter().any(has_followed) {
-        return Err(format!(
-            "{} had already followed this map to {} before an earlier recovery, and would now move on to {next}; \
-             {AFTER_A_FOLLOWED_MAP}",
-            own.name,
-            host_of(&own.address)
-        ));
-    }
-    Ok(())
 }
 
 /// Returns the address to which the plan moves an agent by the map.

@@ -200,10 +200,14 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
             };
             sides.iter().map(choose).collect()
         }
-        Some(Question::Moves(answers)) => {
+        Some(question @ (Question::Moves(answers) | Question::ChainedMap(answers))) => {
+            let kept = match question {
+                Question::ChainedMap(_) => flags.clone().without(&flags.mapping.chained_flags()),
+                _ => Ok(flags.clone()),
+            };
             let choose = |MoveAnswer { condition, moves, .. }: &MoveAnswer| Answer {
                 condition: shown(condition.as_bytes()),
-                flags: flags.clone().with_moves(moves),
+                flags: kept.clone().and_then(|kept| kept.with_moves(moves)),
                 is_last: false,
             };
             answers.iter().map(choose).collect()
@@ -257,11 +261,11 @@ impl Flags {
         for (old, new) in moves {
             let map = Map::new(old, new)?;
             if !self.mapping.flags.contains(&map) {
-                self.mapping.moves = self.mapping.moves.with(vec![map.clone()])?;
                 self.mapping.flags.push(map.clone());
                 self.options.map.push((format!("{old}={new}"), map));
             }
         }
+        self.mapping = Mapping::new(self.mapping.flags, self.mapping.file)?;
         Ok(self)
     }
 }

@@ -3,21 +3,29 @@
 use cluster_recovery::{Outside, Product, Source};
 use serfsnap_files::output::escape::{listed, shown};
 
-use super::case::Case;
+use super::case::{Addresses, Case};
 
 /// The maximum number of addresses in a line. JSON has all.
 const MAX_ADDRESSES: usize = 5;
 
-/// Returns the warning for a plan that may be for a copy: one with `--map` or `--lost`.
+/// Returns the warning for a plan that may be for a copy: one with `--map` or `--lost`, unless the machines have the
+/// addresses of the servers.
 pub fn warning(case: &Case) -> Option<&'static str> {
     let text = "Are these directories a copy of a cluster that still runs? Then keep them from reaching that cluster, or \
         they can erase its data. If they are not a copy, there is nothing to block.";
-    ((case.has_map || case.has_lost) && case.plan.refusal.is_none()).then_some(text)
+    (is_listed(case) && case.addresses != Addresses::Fit).then_some(text)
+}
+
+fn is_listed(case: &Case) -> bool {
+    (case.has_map || case.has_lost) && case.plan.refusal.is_none()
 }
 
 /// Returns a line for each source of addresses, one for those that no file shows, and the [`warning`].
 pub(super) fn lines(case: &Case) -> Vec<String> {
-    let Some(warning) = warning(case) else { return Vec::new() };
+    let warning = warning(case);
+    if !is_listed(case) || (warning.is_none() && case.plan.outside.is_empty()) {
+        return Vec::new();
+    }
     let by_source = case.plan.outside.chunk_by(|one, other| one.source == other.source);
     let mut lines: Vec<_> = by_source.map(line).collect();
     let has_configs = case.given.iter().all(|given| given.facts.config.is_some());
@@ -30,7 +38,7 @@ pub(super) fn lines(case: &Case) -> Vec<String> {
     let has_nodes = case.plan.outside.iter().any(|outside| outside.name.is_some());
     let also_moved = "If these nodes have moved, too, add them to --map.";
     lines.extend((case.has_map && has_nodes).then(|| also_moved.to_owned()));
-    lines.push(warning.to_owned());
+    lines.extend(warning.map(str::to_owned));
     lines
 }
 

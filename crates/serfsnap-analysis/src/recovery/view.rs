@@ -78,7 +78,8 @@ impl<'a> Excerpts<'a> {
         let addresses =
             with_new(addresses.chain(servers().flat_map(|it| own_addresses(it))), moved);
         let hosts: HashSet<_> = addresses.iter().map(|address| host_of(address)).collect();
-        let new_addresses: Vec<_> = lists.nodes.iter().map(|node| moved(&node.address)).collect();
+        let new_addresses: Vec<_> =
+            lists.nodes.iter().map(|node| new_address(node, moved)).collect();
         let is_server = |(node, new): (&Node, &Option<String>)| {
             names.contains(node.name.as_str())
                 || new.iter().chain([&node.address]).any(|at| hosts.contains(host_of(at)))
@@ -90,7 +91,8 @@ impl<'a> Excerpts<'a> {
     /// Returns the numbers of the nodes that the plan gets of packed facts.
     fn of(&self, facts: &Facts) -> Vec<usize> {
         let names: Vec<_> = own_names(facts).collect();
-        let addresses = with_new(own_addresses(facts), self.moved);
+        let mut addresses = with_new(own_addresses(facts), self.moved);
+        addresses.extend(facts.gossip.owner.iter().filter_map(|own| new_address(own, self.moved)));
         let (mut kept, mut example) = (Vec::new(), None);
         for number in self.lists.numbers(facts) {
             let (node, new) = (&self.lists.nodes[number], self.new_addresses[number].as_ref());
@@ -111,8 +113,10 @@ impl<'a> Excerpts<'a> {
     /// Adds the nodes that the plan has not seen to the addresses that the agents can dial.
     fn add_outside(&self, agents: &[(&str, &Facts)], plan: &mut Plan) {
         let own = agents.iter().flat_map(|(_, facts)| own_addresses(facts));
-        let inside: HashSet<_> =
+        let mut inside: HashSet<_> =
             own.map(|address| (self.moved)(address).unwrap_or_else(|| address.into())).collect();
+        let owners = agents.iter().filter_map(|(_, facts)| facts.gossip.owner.as_ref());
+        inside.extend(owners.filter_map(|own| new_address(own, self.moved)));
         let mut is_done = self.is_server.clone();
         for number in agents.iter().flat_map(|(_, facts)| self.lists.numbers(facts)) {
             let node = &self.lists.nodes[number];
@@ -176,6 +180,11 @@ fn own_names(facts: &Facts) -> impl Iterator<Item = &str> {
 fn own_addresses(facts: &Facts) -> impl Iterator<Item = &str> {
     let configured = facts.config.iter().filter_map(|config| config.gossip_address.as_deref());
     configured.chain(facts.gossip.owner.iter().map(|owner| owner.address.as_str()))
+}
+
+/// Returns the new address of a node, if it has moved by its name or by its address.
+fn new_address(Node { name, address }: &Node, moved: Moved<'_>) -> Option<String> {
+    moved(&format!("@{name}{}", &address[host_of(address).len()..])).or_else(|| moved(address))
 }
 
 /// Returns the addresses, and those to which they move.

@@ -125,7 +125,7 @@ impl<'a> Answers<'a> {
         match question {
             Some(Question::Side(sides)) => Self { sides, ..none },
             Some(Question::BackTo { fallback, .. }) => Self { fallback: Some(fallback), ..none },
-            Some(Question::Moves(answers)) => {
+            Some(Question::Moves(answers) | Question::ChainedMap(answers)) => {
                 Self { moves: answers.first().map_or(&[], |first| &first.moves), ..none }
             }
             Some(Question::KeptLogs(kept_logs)) => Self { kept_logs, ..none },

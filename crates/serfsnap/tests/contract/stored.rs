@@ -380,7 +380,12 @@ fn a_released_exchange_of_addresses_is_not_repeated_and_is_undone() {
     assert_eq!(applied["addresses"][VOTERS[0].0], "10.0.1.11:4647");
     contained(&journal["applied_map"], applied).unwrap();
     let agents = [12, 11, 13].map(|host| json!({ "address": format!("10.0.1.{host}:4647") }));
-    contained(&json!(agents), &host.assert_is_done(&flags, &SERVERS)["agents"]).unwrap();
+    let mut doctor = host.serfsnap();
+    let asked =
+        plan(&doctor.args(["doctor", "--json"]).args(flags).args(SERVERS).output().unwrap(), 2);
+    let by_id = [0, 1].map(|at| format!("--map={}", asked["moves"][at].as_str().unwrap()));
+    let done = host.assert_is_done(&[by_id[0].as_str(), &by_id[1]], &SERVERS);
+    contained(&json!(agents), &done["agents"]).unwrap();
 
     // The advice must also name the two directories in which the recovery has finished.
     host.mark_unfinished("s2");

@@ -1,5 +1,6 @@
 //! Tests of `facts`, `doctor` and `recover`.
 
+mod check_after;
 #[cfg(target_os = "linux")]
 mod client;
 #[cfg(target_os = "linux")]

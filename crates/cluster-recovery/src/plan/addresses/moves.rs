@@ -9,15 +9,15 @@
 //! in a configuration.
 //!
 //! If the files do not show where each server last ran, or show one address for two, only Raft still tells them apart.
-//! An entry then moves the server that Raft has at its address. An entry for a node id always moves that server.
+//! An entry then moves the server that Raft has at its address. An entry for a node id or a name always moves that agent.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use super::super::Refusal;
 use super::super::draft::Draft;
-use super::super::{Refusal, lists};
 use super::traces::{Place, Traces};
-use crate::facts::{Node, at_host_of, host_of};
+use crate::facts::{at_host_of, host_of};
 use crate::log::Server;
 
 /// The operator's moves, and what the files show of them.
@@ -75,14 +75,21 @@ impl<'t> Moves<'t> {
 
     /// Returns the addresses of an agent after the moves, if one of them applies. A host takes all its ports along.
     pub(super) fn place(&self, draft: &Draft<'_>, at: usize) -> Result<Option<Place>, Refusal> {
-        let (traces, place) = (&self.traces[at], self.by_address(draft, at));
+        let traces = &self.traces[at];
+        let by_name = traces.by_name(draft, at);
+        let place = match by_name.clone() {
+            None => self.by_address(draft, at).and_then(|place| {
+                place.iter().try_for_each(|place| refuse_chain(draft, at, place))?;
+                Ok(place)
+            }),
+            gossip => Ok(Some(traces.completed(Place { rpc: None, gossip }))),
+        };
         // An entry for an address that agrees may also have a new gossip port.
         let differs =
             |rpc: &String| !matches!(&place, Ok(Some(it)) if it.rpc.as_ref() == Some(rpc));
-        match traces.by_id(draft, at).filter(differs) {
-            None => place,
-            rpc => Ok(Some(traces.completed(Place { rpc, gossip: None }))),
-        }
+        let Some(rpc) = traces.by_id(draft, at).filter(differs) else { return place };
+        let gossip = by_name.map(|gossip| at_host_of(&gossip, &rpc));
+        Ok(Some(traces.completed(Place { rpc: Some(rpc), gossip })))
     }
 
     fn by_address(&self, draft: &Draft<'_>, at: usize) -> Result<Option<Place>, Refusal> {
@@ -96,13 +103,7 @@ impl<'t> Moves<'t> {
             return Ok(Some(traces.completed(configured.clone())));
         }
         let agent = &draft.agents[at];
-        if !agent.facts.is_server
-            && recorded.gossip.as_ref().is_some_and(|own| draft.has_followed(agent, own))
-            && agent.has_edited_snapshot()
-        {
-            return Ok(None);
-        }
-        // If two servers have exchanged their addresses, a second move would undo the first.
+        // The entry for the address at which a server has arrived may be about the server that was there before.
         let by_raft =
             traces.by_raft(draft).filter(|_| self.follows_raft || has_arrived(draft, traces));
         if by_raft.is_some() {
@@ -129,7 +130,6 @@ impl<'t> Moves<'t> {
                 draft.title(at)
             )));
         }
-        refuse_second_move(draft, at, configured, &new)?;
         Ok((new != Place::default()).then(|| traces.completed(new)))
     }
 
@@ -178,6 +178,17 @@ impl Traces {
         host_of(&new).trim_matches(['[', ']']).parse::<IpAddr>().is_ok().then_some(new)
     }
 
+    /// Returns the gossip address that the map has for the name of an agent.
+    fn by_name(&self, draft: &Draft<'_>, at: usize) -> Option<String> {
+        let agent = &draft.agents[at];
+        let usual = format!(":{}", draft.product.gossip_port());
+        let own = self.recorded.gossip.as_ref().or(self.configured.gossip.as_ref());
+        let recorded = agent.facts.gossip.owner.iter().map(|owner| &owner.name);
+        let mut names =
+            agent.name.iter().chain(recorded.filter(|_| self.recorded.gossip.is_some()));
+        names.find_map(|name| draft.moved_by_name(name, own.unwrap_or(&usual)))
+    }
+
     /// Returns the RPC address that the map makes of the one in Raft.
     fn by_raft(&self, draft: &Draft<'_>) -> Option<String> {
         self.listed.as_deref().and_then(draft.circumstances.moved)
@@ -220,48 +231,15 @@ fn has_arrived(draft: &Draft<'_>, traces: &Traces) -> bool {
     traces.listed_host() != host && new.is_some_and(|new| Some(host_of(&new)) == host)
 }
 
-/// Refuses a map that a server has already followed, if it would move that server on to `new`.
-///
-/// While Raft has the old address, the plan takes the move for done. Once a leader or a `peers.json` has replaced that
-/// address, the same map can also mean a second move, such as an exchange back.
-fn refuse_second_move(
-    draft: &Draft<'_>,
-    at: usize,
-    configured: &Place,
-    new: &Place,
-) -> Result<(), Refusal> {
-    let Some(own) = &draft.agents[at].facts.gossip.owner else { return Ok(()) };
-    let is_open =
-        |next: &&String| **next != own.address && configured.gossip.as_ref() != Some(next);
-    let Some(next) = new.gossip.as_ref().filter(is_open) else { return Ok(()) };
-    let leads_here = |old: &String| (draft.circumstances.moved)(old).as_ref() == Some(&own.address);
-    former_addresses(draft, at, own).into_iter().find(leads_here).map_or(Ok(()), |old| {
+/// Refuses a place from which the map would move the agent on in a second run.
+fn refuse_chain(draft: &Draft<'_>, at: usize, new: &Place) -> Result<(), Refusal> {
+    let is_left = |address: &&String| draft.after_move(address) != **address;
+    new.addresses().find(is_left).map_or(Ok(()), |address| {
         Err(Refusal::new(format!(
-            "{} has already moved from {old} to {}, and this map would move it on to {next}; leave out --map, or, if \
-             it has moved again, add --config, or name only the new moves, and each new host as --map NODEID=ADDRESS",
-            draft.title(at),
-            own.address
+            "the map puts {} at {address}, and moves that address, too; name such moves by node id or node name",
+            draft.title(at)
         )))
     })
-}
-
-/// Returns the gossip addresses at which an agent may have run before it was the node `own`.
-fn former_addresses(draft: &Draft<'_>, at: usize, own: &Node) -> Vec<String> {
-    let agent = &draft.agents[at];
-    let mut addresses: Vec<_> =
-        ever_listed(draft, at).map(|listed| at_host_of(&own.address, listed)).collect();
-    // A `peers.json` by hand has replaced Raft's earlier lists, and only gossip remembers the address.
-    let all: Vec<_> = draft.agents.iter().map(|agent| agent.facts).collect();
-    if lists::is_untried(agent.facts, &all) {
-        let former = all.iter().flat_map(|facts| &facts.gossip.former);
-        let details = &agent.facts.details.gossip;
-        let has_new_name = details.arrivals.iter().flatten().any(|node| node == own);
-        let is_old_name = |node: &&Node| has_new_name && !details.successors.contains(&node.name);
-        let old_names = agent.facts.gossip.alive.iter().filter(is_old_name);
-        let nodes = former.filter(|node| node.name == own.name).chain(old_names);
-        addresses.extend(nodes.map(|node| node.address.clone()));
-    }
-    addresses
 }
 
 /// Returns each address that a list in Raft has or had for an agent.

@@ -2,7 +2,7 @@
 //!
 //! If the files show two possible places, each gets an answer with its moves. Otherwise only the operator can name them.
 
-use super::super::draft::{Draft, listed};
+use super::super::draft::{Agent, Draft, listed};
 use super::super::{Kind, MoveAnswer, Question, Refusal};
 use super::traces::Traces;
 use crate::facts::{at_host_of, host_of};
@@ -11,7 +11,7 @@ use crate::facts::{at_host_of, host_of};
 pub(super) fn about_owners(draft: &Draft<'_>, titles: &[String]) -> Refusal {
     let text = format!(
         "the gossip snapshots do not show under which name and address {} last ran, as after a start with a new name at \
-         a new address; give every server a --map from its address in Raft to the address at which it will start",
+         a new address; give every server a --map from its node id to the address at which it will start",
         listed(titles)
     );
     for_whole_map(draft, text)
@@ -19,22 +19,12 @@ pub(super) fn about_owners(draft: &Draft<'_>, titles: &[String]) -> Refusal {
 
 /// Returns a refusal that asks for a move of every server that Raft knows.
 pub(super) fn for_whole_map(draft: &Draft<'_>, text: String) -> Refusal {
-    let hosts: Vec<_> =
-        (0..draft.agents.len()).filter_map(|at| Some((at, raft_host(draft, at)?))).collect();
-    // Beside a configured address, a map names the addresses in Raft only if an owner is in doubt.
-    let agents = || draft.agents.iter();
-    let needs_ids = agents()
-        .any(|agent| agent.config().is_some_and(|it| it.gossip_address.is_some()))
-        && !agents().any(|agent| agent.facts.details.gossip.is_owner_doubtful);
-    let old = |&(at, host): &(usize, &str)| {
-        let is_shared = hosts.iter().any(|other| other.0 != at && other.1 == host);
-        let agent = &draft.agents[at];
-        (
-            agent.number,
-            agent.id.as_deref().filter(|_| needs_ids || is_shared).unwrap_or(host).to_owned(),
-        )
+    // Addresses that the operator fills in may form a chain, so only a server without an id is named by its own.
+    let old = |(at, agent): (usize, &Agent<'_>)| {
+        let host = raft_host(draft, at)?;
+        Some((agent.number, agent.id.as_deref().unwrap_or(host).to_owned()))
     };
-    let mut open: Vec<_> = hosts.iter().map(old).collect();
+    let mut open: Vec<_> = draft.agents.iter().enumerate().filter_map(old).collect();
     open.sort_unstable();
     Refusal { question: (!open.is_empty()).then_some(Question::Addresses(open)), text }
 }
@@ -68,6 +58,10 @@ pub(super) fn about_configurations(
                 moves.push(entry);
             }
         }
+    }
+    // With a port, a place does not show whether it is that of Raft or of gossip.
+    if has_chain(&moves) && configured.iter().all(|(_, place)| !has_port(place)) {
+        moves = as_moves(draft, &configured, true);
     }
     let mut answers = vec![answer(draft, "If they start as configured", &configured, moves)];
     // A plan refuses a configuration whose address neither Raft nor the map has.
@@ -110,7 +104,9 @@ pub(in crate::plan) fn require_confirmed(draft: &Draft<'_>) -> Result<(), Refusa
     let is_ambiguous = |(old, new): &(String, String)| {
         has_entry(draft, old) || moves.iter().any(|other| other.0 == *old && other.1 != *new)
     };
-    if moves.iter().any(is_ambiguous) {
+    if has_chain(&moves) {
+        moves = as_moves(draft, &last, true);
+    } else if moves.iter().any(is_ambiguous) {
         for (old, new) in &mut moves {
             old.clone_from(new);
         }
@@ -175,14 +171,25 @@ fn answer(
     MoveAnswer { condition: format!("{case}: {places}"), moves }
 }
 
-/// Returns the moves that keep agents at places which their files have. After an exchange, only an id names a server.
+/// Returns the moves that keep agents at places which their files have. After an exchange, only an id or a name tells them apart.
 fn as_moves(draft: &Draft<'_>, places: &[(usize, String)], by_id: bool) -> Vec<(String, String)> {
     let entry = |(at, place): &(usize, String)| {
         let agent = &draft.agents[*at];
-        let id = agent.id.as_ref().filter(|_| by_id && agent.facts.is_server);
-        (id.unwrap_or(place).clone(), place.clone())
+        let id = agent.id.clone().filter(|_| agent.facts.is_server);
+        let name = || Some(format!("@{}", agent.name.as_ref().filter(|_| !has_port(place))?));
+        (id.or_else(name).filter(|_| by_id).unwrap_or_else(|| place.clone()), place.clone())
     };
     places.iter().map(entry).collect()
+}
+
+/// Returns whether one move ends where another one begins.
+fn has_chain(moves: &[(String, String)]) -> bool {
+    let real = || moves.iter().filter(|(old, new)| old != new);
+    real().any(|(_, new)| real().any(|(old, _)| old == new))
+}
+
+fn has_port(place: &str) -> bool {
+    place.contains(':') && !place.ends_with(']')
 }
 
 fn raft_host<'a>(draft: &Draft<'a>, at: usize) -> Option<&'a str> {

@@ -124,7 +124,7 @@ pub(super) fn warn_of_moves(draft: &mut Draft<'_>) {
         listed(&new),
         flags.collect::<Vec<_>>().join(" ")
     );
-    draft.plan.warnings.push(text);
+    draft.plan.move_warning = Some(text);
 }
 
 /// Returns the line of "Not checked" about `retry_join`, if the verdict may depend on it.

@@ -209,7 +209,7 @@ fn seed(draft: &Draft<'_>, lost: &Lost, at: usize, entry: &str) -> Seed {
     }
     let is_meant = |server: &&Server| {
         host_of(&server.address) == host
-            || host_of(&draft.after_move(&server.address)) == host
+            || host_of(&lost::after_move(draft, server)) == host
             || lost::name_of(draft, server).is_some_and(has_node_name)
     };
     // Of several servers that have had one address, the one in the newest list comes first.

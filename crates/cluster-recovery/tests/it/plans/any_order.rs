@@ -146,7 +146,7 @@ fn an_emptied_server_that_no_log_lists_has_moved_only_once() {
             facts.details.raft.emptied = Some(trace.clone());
             facts.gossip.owner.as_mut().unwrap().address = node(4).address;
         });
-    let plan = after.map(&[(1, 4), (4, 5)]).plan();
+    let plan = after.map(&[(1, 4)]).plan();
     assert_eq!(plan.agents[0].address.as_deref(), Some("10.0.1.4:8300"), "{plan:?}");
 }
 

@@ -48,9 +48,8 @@ fn an_entry_that_has_moved_one_server_moves_no_other() {
         ending(2, 60)(facts);
     };
     let rotated = ran_at(cluster(Consul, 3), &[2, 3, 1]).with(&[1, 2], corrected).any_order(true);
-    for map in [&[(1, 2)][..], &[(1, 2), (3, 1)], &[(1, 2), (2, 3), (3, 1)]] {
-        check_hosts(&rotated.clone().map(map), &[2, 3, 1]);
-    }
+    check_hosts(&rotated.clone().map(&[(1, 2)]), &[2, 3, 1]);
+    check_hosts(&rotated.by_node(&[(1, 2), (2, 3), (3, 1)]), &[2, 3, 1]);
     // No file shows that s3 was at the address of s1, so this entry is a mistake.
     ran_at(cluster(Consul, 3), &[7, 2, 3]).map(&[(1, 7), (3, 7)]).check("!would both be at");
 }
@@ -87,11 +86,7 @@ fn servers_that_last_ran_at_one_address_are_named_by_their_addresses_in_raft() {
         taken.check("!Raft has s1 at 10.0.1.1, s2 at 10.0.1.2 and s3 at 10.0.1.3");
         check_hosts(&taken.clone().map(&[(1, 7), (2, 8), (3, 9)]), &[7, 8, 9]);
         check_hosts(&taken.clone().map(&[(1, 1), (2, 2), (3, 3)]), ALL);
-        assert_eq!(taken.plan().open_moves()[1], (1, "10.0.1.2".into()));
-        let own = Some(node(hosts[1]).address);
-        let configured =
-            taken.clone().with(&[2], |facts| config(facts).gossip_address = own.clone());
-        assert_eq!(configured.plan().open_moves()[1], (1, id(2)));
+        assert_eq!(taken.plan().open_moves()[1], (1, id(2)));
         // This entry could be meant for either server.
         taken.map(&[(1, 7)]).check("!would both be at");
     }
@@ -115,7 +110,7 @@ fn an_exchange_that_renamed_servers_and_a_peers_file_have_followed_is_refused() 
         facts.details.raft.snapshot = Some(snapshot);
     });
     check_hosts(&followed, &[2, 1]);
-    followed.map(&[(1, 2), (2, 1)]).check("!has already moved");
+    followed.map(&[(1, 2), (2, 1)]).check("!and moves that address, too");
 }
 
 #[test]
@@ -131,19 +126,8 @@ fn moves_that_a_leader_has_put_into_raft_are_not_carried_out_again() {
             log(facts).configurations.insert(0, Configuration { at: at(2, 49), servers: list });
         });
         check_hosts(&corrected, hosts);
-        let again = corrected.clone().map(map);
-        again.check(&format!(
-            "!s1 has already moved from 10.0.1.1:8301 to 10.0.1.{}:8301",
-            hosts[0]
-        ));
-        // The configuration shows that they do move once more.
-        let moves: Vec<_> =
-            hosts.iter().copied().zip(next.iter().copied()).chain([map[0]]).collect();
-        let confirmed = corrected.map(&moves).with(ALL, |facts| {
-            let own: usize = facts.host[1..].parse().unwrap();
-            config(facts).gossip_address = Some(node(next[own - 1]).address);
-        });
-        check_hosts(&confirmed, next);
+        corrected.clone().map(map).check("!and moves that address, too");
+        check_hosts(&corrected.by_node(&(1..).zip(next.iter().copied()).collect::<Vec<_>>()), next);
     }
 }
 

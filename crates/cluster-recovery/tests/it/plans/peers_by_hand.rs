@@ -117,12 +117,9 @@ fn an_exchange_before_a_peers_file_is_not_carried_out_again() {
         own.address = node(exchanged(facts.host[1..].parse().unwrap())).address;
     });
     assert_eq!(outage.plan().refusal, None);
-    let again = outage.map(&[(1, 2), (2, 1)]);
-    again.check("!s1 has already moved from 10.0.1.1:8301 to 10.0.1.2:8301");
-    let confirmed = again.with(&[1, 2], |facts| {
-        config(facts).gossip_address = Some(node(facts.host[1..].parse().unwrap()).address);
-    });
-    assert_eq!(confirmed.plan().agents[0].address.as_deref(), Some("10.0.1.1:8300"));
+    outage.clone().map(&[(1, 2), (2, 1)]).check("!and moves that address, too");
+    let back = outage.by_node(&[(1, 1), (2, 2)]);
+    assert_eq!(back.plan().agents[0].address.as_deref(), Some("10.0.1.1:8300"));
 }
 
 #[test]

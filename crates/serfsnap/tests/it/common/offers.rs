@@ -34,6 +34,13 @@ pub(crate) fn offered_if(output: &str, is_true: impl Fn(&Place) -> bool) -> Vec<
     true_ones.map(|(_, arguments)| arguments).collect()
 }
 
+/// Returns the arguments of the offer for a chain of moves that are still to come, or that are done.
+pub(crate) fn for_chain(output: &str, is_done: bool) -> Vec<String> {
+    let start = if is_done { "If they have already moved" } else { "If they have yet to move" };
+    let section = output.split("\n\n").find(|section| section.starts_with(start));
+    section.and_then(|section| section.lines().find_map(arguments)).expect(output)
+}
+
 /// Returns the places in the conditions of a text.
 pub(crate) fn places(text: &str) -> Vec<Place> {
     let lists = text.lines().filter_map(|line| line.trim().strip_prefix("If ")?.split_once(": "));

@@ -245,7 +245,7 @@ fn servers_that_have_exchanged_addresses_keep_their_names() {
     // New snapshots look like those that begin with a peer.
     fs::write(site.snapshot(0), format!("{first}{second}")).unwrap();
     fs::write(site.snapshot(1), format!("{second}{first}")).unwrap();
-    assert_eq!(name(&site, "--map 10.1.0.1=10.1.0.2 --map 10.1.0.2=10.1.0.1"), "node-0");
+    assert_eq!(name(&site, "--map 10.1.0.1=10.1.0.2"), "node-0");
     site.agents.push("node-1".into());
     assert_eq!(name(&site, ""), "node-0");
 }
@@ -313,8 +313,7 @@ fn a_server_without_a_log_and_an_id_exchanges_its_address_only_once() {
         let site = Site::new(SERVERS);
         fs::write(site.root.path().join("node-0/raft/raft.db"), [1; 16384]).unwrap();
         fs::remove_file(site.root.path().join("node-0/node-id")).unwrap();
-        let flags =
-            format!("{choice} --lost node-0 --map 10.1.0.1=10.1.0.3 --map 10.1.0.3=10.1.0.1");
+        let flags = format!("{choice} --lost node-0 --map @node-0=10.1.0.3 --map @node-2=10.1.0.1");
         assert_code(&site.run(&format!("recover --yes --assume-stopped {flags}")), 0);
         let plan = site.plan(&flags);
         assert_eq!((&plan["refusal"], &plan["steps"]), (&Value::Null, &json!([])), "{choice}");

@@ -150,6 +150,38 @@ fn facts_of_different_machines_are_checked_without_a_configuration() {
 }
 
 #[test]
+fn machines_that_have_their_addresses_get_no_hints_about_copies_and_moves() {
+    Host::test(|host| {
+        let hints = ["a copy of a cluster", "seem to have moved", "leaves open", "can dial"];
+        write_file(
+            "/etc/all.hcl",
+            "server { enabled = true, server_join { retry_join = [\"10.0.9.1\"] } }",
+        );
+        let printed = |addresses: [&str; 3], flags: &str| {
+            for (n, addresses) in (1..).zip(addresses) {
+                host.set_addresses(addresses);
+                let facts = format!("serfsnap facts --config /etc/all.hcl s{n}");
+                host.printed(&format!("{facts} | jq -c '.host = \"image\"' > s{n}.json"), 0);
+            }
+            let text = host.printed(&format!("serfsnap doctor {flags} s?.json"), 1);
+            let plan = host.json(&format!("serfsnap doctor --json {flags} s?.json"));
+            assert_eq!(plan["outside_warning"].is_string(), text.contains(hints[0]));
+            hints.map(|hint| text.contains(hint))
+        };
+        // The address of `retry_join` is still listed.
+        assert_eq!(
+            printed(["10.0.2.11", "10.0.2.12", "10.0.2.13"], MAP),
+            [false, false, false, true]
+        );
+        assert_eq!(printed(["10.0.2.11", "10.0.2.12", "10.0.1.13"], MAP), [true; 4]);
+        assert_eq!(printed(["10.0.2.11", "10.0.2.12", ""], MAP), [true; 4]);
+        assert_eq!(printed([""; 3], "--map 10.0.1.0/24=127.0.1.0/24"), [true; 4]);
+        host.collect("10.0.2.1$n");
+        assert!(!host.printed(&format!("serfsnap doctor {MAP} s?.json"), 1).contains(hints[3]));
+    });
+}
+
+#[test]
 fn a_server_without_an_id_can_be_moved_or_confirmed() {
     Host::test(|host| {
         host.printed("rm -r s3/server/raft s3/server/node-id", 0);

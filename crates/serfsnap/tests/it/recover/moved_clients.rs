@@ -3,15 +3,16 @@
 use std::fs;
 use std::path::Path;
 
-use serfsnap_files::layout::UNDO_FOLDER;
 use tempfile::TempDir;
 use test_support::fleet::Fleet;
 use test_support::{Cluster, Product, wait_until};
 
+use crate::common::offers::for_chain;
 use crate::common::{append, check_in, run_in};
 
 const ALL: &str = "node-0 node-1 node-2";
 const EXCHANGE: &str = "--map 10.1.0.2=10.1.0.3 --map 10.1.0.3=10.1.0.2";
+const BY_NAME: &str = "--map @node-1=10.1.0.3 --map @node-2=10.1.0.2";
 const RECOVER: &str = "recover --yes --assume-stopped";
 
 /// Returns the directories of a server and two clients. `node-N` is at the host `N + 1`.
@@ -42,34 +43,66 @@ fn facts(root: &Path, directories: &str) -> String {
     directories.split(' ').map(gather).collect::<Vec<_>>().join(" ")
 }
 
+/// Checks that `recover` refuses a chain, and returns the arguments of its offer.
+#[track_caller]
+fn pasted(root: &Path, arguments: &str, is_done: bool) -> String {
+    for_chain(&check_in(root, &format!("{RECOVER} {arguments}"), 2, &[]), is_done).join(" ")
+}
+
 #[test]
-fn the_same_map_changes_nothing_before_the_agents_start() {
+fn the_offer_for_a_chain_moves_each_client_once() {
     // The long lists of 600 nodes are packed, and reach into the networks 10.1.1 and 10.1.2.
     let maps = [
         (3, EXCHANGE, "node-1 10.1.0.3"),
         (3, "--map 10.1.0.2=10.1.0.3 --map 10.1.0.3=10.1.0.4", "node-1 10.1.0.3"),
         (600, "--map-file moves.csv", "node-1 10.1.0.3"),
-        (600, "--map 10.1.1.0/24=10.1.2.0/24 --map 10.1.2.0/24=10.1.3.0/24", "node-499 10.1.2.250"),
+        (600, "--map 10.1.2.0/24=10.1.3.0/24 --map 10.1.3.0/24=10.1.4.0/24", "node-599 10.1.3.100"),
     ];
     for (nodes, map, moved) in maps {
         for given in [ALL, "node-0"] {
             let folder = fleet(nodes);
             let root = folder.path();
             fs::write(root.join("moves.csv"), "10.1.0.2,10.1.0.3\n10.1.0.3,10.1.0.2\n").unwrap();
-            check_in(root, &format!("{RECOVER} {map} {given}"), 0, &["Done"]);
+            let arguments = pasted(root, &format!("{map} {given}"), false);
+            let flags = arguments.strip_suffix(given).unwrap();
+            check_in(root, &format!("{RECOVER} {arguments}"), 0, &["Done"]);
             for inputs in [given, &facts(root, given)] {
-                check_in(root, &format!("doctor {map} {inputs}"), 0, &["just start the agents"]);
-                check_in(root, &format!("{RECOVER} {map} {inputs}"), 0, &["Nothing to change"]);
+                check_in(root, &format!("doctor {flags} {inputs}"), 0, &["just start the agents"]);
+                check_in(root, &format!("{RECOVER} {flags} {inputs}"), 0, &["Nothing to change"]);
+                check_in(root, &format!("{RECOVER} {map} {inputs}"), 2, &["is also an old one"]);
             }
-            assert!(snapshot(root, 0).contains(&format!("alive: {moved}:8301\n")), "{map} {given}");
+            for agent in 0..given.split(' ').count() {
+                let text = snapshot(root, agent);
+                assert!(text.contains(&format!("alive: {moved}:8301\n")), "{map} {given}");
+            }
         }
     }
 }
 
 #[test]
+fn too_many_clients_for_a_command_move_by_a_file_of_names() {
+    let folder = fleet(600);
+    let root = folder.path();
+    let shift = "--map 10.1.1.0/24=10.1.2.0/24 --map 10.1.2.0/24=10.1.3.0/24";
+    check_in(
+        root,
+        &format!("{RECOVER} {shift} {ALL}"),
+        2,
+        &["`@NAME=ADDRESS` for the other nodes"],
+    );
+    let line = |node| format!("@node-{node}=10.1.{}.{}\n", node / 250 + 1, node % 250 + 1);
+    fs::write(root.join("names"), (250..600).map(line).collect::<String>()).unwrap();
+    for done in ["Done", "Nothing to change"] {
+        check_in(root, &format!("{RECOVER} --map-file names {ALL}"), 0, &[done]);
+        assert!(snapshot(root, 2).contains("alive: node-499 10.1.2.250:8301\n"));
+    }
+    check_in(root, &format!("doctor --map @nobody=10.1.9.1 {ALL}"), 2, &["no node in the files"]);
+}
+
+#[test]
 fn the_same_map_changes_nothing_if_other_snapshots_had_missed_the_move_of_a_client() {
     let hosts = "--map 10.1.0.1=10.1.0.9 --map 10.1.0.2=10.1.0.7";
-    let shift = format!("{hosts} --map 10.1.0.3=10.1.0.2");
+    let shift = format!("{hosts} --map @node-2=10.1.0.2");
     for map in ["--map 10.1.0.0/24=10.2.0.0/24", hosts, &shift] {
         for host in ["10.1.0.50", "10.3.0.2", "10.1.0.3", "10.2.0.7"] {
             let folder = fleet(3);
@@ -94,16 +127,13 @@ fn another_map_moves_a_client_on_before_its_start() {
 }
 
 #[test]
-fn a_shift_whose_second_entry_was_forgotten_works_after_an_undo() {
+fn a_shift_whose_second_entry_was_forgotten_is_completed_by_name() {
     let folder = fleet(3);
     let (root, first) = (folder.path(), format!("{RECOVER} --map 10.1.0.2=10.1.0.3 {ALL}"));
-    let done = check_in(root, &first, 0, &["Done"]);
-    let both = format!("{first} --map 10.1.0.3=10.1.0.4");
-    check_in(root, &both, 2, &["undo that recovery"]);
-    for undo in done.lines().filter_map(|line| line.strip_prefix("  serfsnap ")) {
-        check_in(root, &format!("{undo} --assume-stopped"), 0, &[]);
-    }
-    check_in(root, &both, 0, &["Done"]);
+    check_in(root, &first, 0, &["Done"]);
+    check_in(root, &format!("{first} --map 10.1.0.3=10.1.0.4"), 2, &["@NAME=ADDRESS"]);
+    let by_name = format!("{RECOVER} --map @node-1=10.1.0.3 --map @node-2=10.1.0.4 {ALL}");
+    check_in(root, &by_name, 0, &["Done"]);
     for moved in ["alive: node-1 10.1.0.3:8301\n", "alive: node-2 10.1.0.4:8301\n"] {
         assert!(snapshot(root, 0).contains(moved), "{}", snapshot(root, 0));
     }
@@ -114,7 +144,7 @@ fn a_corrected_map_for_a_client_alone_asks_for_an_undo() {
     let network = "--map 10.1.0.0/24=10.2.0.0/24";
     let corrections = [
         (network.to_owned(), format!("{network} --map 10.1.0.3=10.2.0.9")),
-        (format!("{EXCHANGE} --map-file wrong.csv"), format!("{EXCHANGE} --map-file right.csv")),
+        (format!("{BY_NAME} --map-file wrong.csv"), format!("{BY_NAME} --map-file right.csv")),
     ];
     for (wrong, right) in corrections {
         let folder = fleet(3);
@@ -156,7 +186,7 @@ fn a_map_that_is_corrected_only_for_a_client_asks_for_an_undo() {
 
 #[test]
 fn a_map_counts_again_after_a_recovery_that_has_left_it_out() {
-    for (of_clients, moved) in [("--map 10.1.0.2=10.1.0.7", "10.1.0.7"), (EXCHANGE, "10.1.0.3")] {
+    for (of_clients, moved) in [("--map 10.1.0.2=10.1.0.7", "10.1.0.7"), (BY_NAME, "10.1.0.3")] {
         for given in [ALL, "node-0"] {
             let folder = fleet(3);
             let (root, map) = (folder.path(), format!("--map 10.1.0.1=10.1.0.9 {of_clients}"));
@@ -170,37 +200,22 @@ fn a_map_counts_again_after_a_recovery_that_has_left_it_out() {
 }
 
 #[test]
-fn the_same_map_is_refused_once_a_client_has_run() {
+fn an_exchange_is_not_repeated_once_a_client_has_run() {
     for started in [&[0, 1][..], &[2], &[0, 1, 2]] {
         let folder = fleet(3);
-        let (root, recover) = (folder.path(), format!("{RECOVER} {EXCHANGE} {ALL}"));
+        let (root, recover) = (folder.path(), format!("{RECOVER} {BY_NAME} {ALL}"));
         check_in(root, &recover, 0, &["Done"]);
         for agent in started {
             run_exchanged(root, *agent);
         }
-        check_in(root, &recover, 2, &["would now move it on", "leave out --map"]);
-        check_in(root, &format!("doctor {ALL}"), 0, &["just start the agents"]);
-    }
-}
-
-#[test]
-fn clients_move_back_with_a_configuration_or_without_their_undo_folders() {
-    for has_configuration in [true, false] {
-        let folder = fleet(3);
-        let (root, mut recover) = (folder.path(), format!("{RECOVER} {EXCHANGE} {ALL}"));
-        check_in(root, &recover, 0, &["Done"]);
-        (0..3).for_each(|agent| run_exchanged(root, agent));
-        check_in(root, &recover, 2, &["add --config", "out of the data directory"]);
-        for client in [1, 2] {
-            if has_configuration {
-                let settings = format!(r#"{{"bind_addr": "10.1.0.{}"}}"#, client + 1);
-                fs::write(root.join(format!("{client}.json")), settings).unwrap();
-                recover = format!("{recover} --config node-{client}={client}.json");
-            } else {
-                fs::remove_dir_all(root.join(format!("node-{client}/{UNDO_FOLDER}"))).unwrap();
+        for inputs in [ALL, "node-0", "node-1", &facts(root, ALL)] {
+            let done = pasted(root, &format!("{EXCHANGE} {inputs}"), true);
+            for arguments in [done, format!("{BY_NAME} {inputs}")] {
+                check_in(root, &format!("{RECOVER} {arguments}"), 0, &["Nothing to change"]);
             }
         }
-        check_in(root, &recover, 0, &["Done"]);
+        let back = pasted(root, &format!("{EXCHANGE} {ALL}"), false);
+        check_in(root, &format!("{RECOVER} {back}"), 0, &["Done"]);
         assert!(snapshot(root, 2).contains(&Fleet::alive(1)), "{}", snapshot(root, 2));
     }
 }
@@ -220,14 +235,16 @@ fn clients_serve_after_an_exchange_and_after_its_repetition() {
     };
     cluster.kill(&AGENTS);
     let [first, second] = ["c1", "c2"].map(|name| cluster[name].addr.clone());
-    let arguments = format!("--map {first}={second} --map {second}={first} s1 c1 c2");
+    let exchange = format!("--map {first}={second} --map {second}={first} s1 c1 c2");
+    let arguments = pasted(cluster.root(), &exchange, false);
     (cluster["c1"].addr, cluster["c2"].addr) = (second, first);
     check_in(cluster.root(), &format!("{RECOVER} {arguments}"), 0, &["Done"]);
     check_in(cluster.root(), &format!("doctor {arguments}"), 0, &["just start the agents"]);
     start_and_write(&mut cluster);
 
     cluster.kill(&AGENTS);
-    check_in(cluster.root(), &format!("{RECOVER} {arguments}"), 2, &["leave out --map"]);
-    check_in(cluster.root(), &format!("{RECOVER} s1 c1 c2"), 0, &[]);
+    for arguments in [pasted(cluster.root(), &exchange, true), arguments] {
+        check_in(cluster.root(), &format!("{RECOVER} {arguments}"), 0, &["Nothing to change"]);
+    }
     start_and_write(&mut cluster);
 }

@@ -3,6 +3,7 @@
 use serde_json::json;
 use test_support::{Cluster, Product, Release, in_parallel, unused_host, wait_until};
 
+use crate::common::offers::for_chain;
 use crate::common::offers::offered;
 use crate::common::{check_in, run_in, stdout};
 
@@ -85,9 +86,10 @@ fn an_exchange_that_a_peers_file_has_followed_is_not_carried_out_again() {
         cluster.stop(&[name]);
     }
     let doctor = format!("doctor {map} s1 s2");
-    check_in(cluster.root(), &doctor, 2, &["has already moved", "leave out --map"]);
+    check_in(cluster.root(), &doctor, 2, &["If they have already moved"]);
     check_in(cluster.root(), "recover --yes --assume-stopped --any-order s1 s2", 0, &["Done"]);
-    check_in(cluster.root(), &doctor, 2, &["leave out --map"]);
+    let done = for_chain(&check_in(cluster.root(), &doctor, 2, &[]), true).join(" ");
+    check_in(cluster.root(), &format!("doctor {done}"), 0, &[]);
     cluster.start(&BOTH);
     cluster.assert_serves(&BOTH);
 }
@@ -111,14 +113,18 @@ fn node_ids_take_back_an_exchange_that_a_recovery_has_carried_out() {
             cluster.stop(&BOTH);
         };
         cluster.stop(&BOTH);
-        check_in(cluster.root(), &recover(&exchange), 0, &["Done"]);
-        serve_at(&mut cluster, [&second, &first]);
-
-        check_in(cluster.root(), &recover(&exchange), 2, &["as --map NODEID=ADDRESS"]);
-        let [one, other] = BOTH.map(|name| cluster[name].node_id());
-        let by_id = format!("--map {one}={first} --map {other}={second}");
-        check_in(cluster.root(), &recover(&by_id), 0, &["Done"]);
-        serve_at(&mut cluster, [&first, &second]);
+        // The same map leads back after the first exchange.
+        for hosts in [[&second, &first], [&first, &second]] {
+            let refusal = check_in(cluster.root(), &recover(&exchange), 2, &[]);
+            let by_id = for_chain(&refusal, false).join(" ");
+            check_in(
+                cluster.root(),
+                &format!("recover --yes --assume-stopped {by_id}"),
+                0,
+                &["Done"],
+            );
+            serve_at(&mut cluster, hosts);
+        }
         Some(())
     });
 }

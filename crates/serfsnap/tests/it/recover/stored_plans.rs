@@ -24,15 +24,29 @@ fn stored_facts_give_the_plan_that_recovered_their_cluster() {
 fn check(file: &Path) -> Result<(), String> {
     let stored: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
     let directory = tempfile::tempdir().unwrap();
-    let mut doctor = serfsnap();
-    doctor.args(["doctor", "--json"]).current_dir(directory.path());
-    doctor.args(stored["flags"].as_array().unwrap().iter().map(|flag| flag.as_str().unwrap()));
+    let flags = stored["flags"].as_array().unwrap().iter();
+    let mut arguments: Vec<_> = flags.map(|flag| flag.as_str().unwrap().to_owned()).collect();
     for facts in stored["facts"].as_array().unwrap() {
         let agent = facts["directory"].as_str().unwrap().rsplit('/').next().unwrap();
         fs::write(directory.path().join(agent), as_current(facts).to_string()).unwrap();
-        doctor.arg(agent);
+        arguments.push(agent.to_owned());
     }
-    let output = doctor.output().unwrap();
+    let doctor = |arguments: &[String]| {
+        serfsnap()
+            .args(["doctor", "--json"])
+            .args(arguments)
+            .current_dir(&directory)
+            .output()
+            .unwrap()
+    };
+    let mut output = doctor(&arguments);
+    // A stored map with a chain needs one pasted command, and the first offer must have the plan that it had.
+    let first: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+    if first["refusal"].as_str().is_some_and(|why| why.contains("is also an old one")) {
+        let command =
+            first["offers"][0]["command"].as_str().ok_or(format!(" has no offer: {first}"))?;
+        output = doctor(&shlex::split(command).unwrap()[2..]);
+    }
     let plan = serde_json::from_slice(&output.stdout);
     contained(&stored["plan"], &plan.map_err(|_| format!(" is missing: {}", stderr(&output)))?)
 }
