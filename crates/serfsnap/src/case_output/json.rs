@@ -107,6 +107,7 @@ struct AgentRow<'a> {
     last: Option<Position>,
     time: Option<String>,
     raft_address: Option<&'a str>,
+    config_files: &'a [String],
 }
 
 /// The answers to a question that have fields of their own. The field `offers` has all as commands.
@@ -156,6 +157,7 @@ pub(crate) fn print<'a>(
         last: case.given[member.agent].facts.log().map(|log| log.last),
         time: case.given[member.agent].facts.details.raft.last_time.map(time_text),
         raft_address: member.raft_address.as_deref(),
+        config_files: &case.given[member.agent].facts.details.config_files.read,
     };
     let side = |side: &'a Side| SideRow {
         keep: side.keep.iter().map(|agent| case.given[*agent].label.as_str()).collect(),
