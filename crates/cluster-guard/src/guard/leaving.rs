@@ -109,8 +109,6 @@ impl Guard {
         if core::mem::take(&mut leaving.was_alone) || is_stuck {
             leaving.due = Some(now);
         }
-        // The host reports the leader only with a whole list.
-        self.lists.wants_whole |= leaving.leaderless.is_some_and(|period| !period.is_handled);
     }
 
     /// Returns the question that comes before an announcement, if one is due.
