@@ -3,6 +3,7 @@
 //! A rule is a function from a tree of files to findings, so that tests can pass it a made-up tree.
 //! `cargo test -p xtask` runs every rule on the real tree.
 
+mod circles;
 mod invariants;
 mod links;
 mod manifests;
@@ -38,6 +39,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     tool::only_write_changes_files,
     tool::commands_stand_alone,
     tool::small_crates,
+    circles::planner_has_none,
     links::links_have_targets,
     text::no_local_paths,
     text::licences_are_copies,
