@@ -1,6 +1,6 @@
 //! What a verdict rests on: two sentences, and the table of the servers.
 
-use cluster_recovery::{Log, Member, Missing, Raft, Role};
+use cluster_recovery::{Facts, Log, Member, Missing, Raft, Role};
 use serfsnap_files::output::escape::{count, shown};
 use serfsnap_files::output::time::utc;
 use snapshot_engine::UnixMillis;
@@ -117,11 +117,20 @@ fn cells(case: &Case, member: &Member) -> [String; 7] {
         or_dash(member.address.clone()),
         or_dash(member.id.as_deref().map(short)),
         role.to_owned(),
-        or_dash(term.map(|term| term.to_string())),
+        match stored_term(facts).filter(|stored| Some(*stored) > term) {
+            Some(stored) => format!("{} (stored {stored})", or_dash(term.map(|it| it.to_string()))),
+            None => or_dash(term.map(|term| term.to_string())),
+        },
         entry,
         time.map(time_text).unwrap_or_default(),
     ]
     .map(|cell| shown(cell.as_bytes()))
+}
+
+/// Returns the newest term of which a server has heard. Each lost election raises it, but adds no entry.
+pub fn stored_term(facts: &Facts) -> Option<u64> {
+    let ballot = facts.details.raft.ballot.as_ref().map(|ballot| ballot.term);
+    ballot.max(facts.log().map(|log| log.current_term)).filter(|term| *term > 0)
 }
 
 fn short(id: &str) -> String {
