@@ -10,12 +10,14 @@
 //! | [`election`] | Will the newest log win then, or does it need a `peers.json`? |
 //!
 //! [`any_order`] replaces the third with one sentence: every server that can stand for election has the newest log.
+//! [`boot`] chooses it if the files show that a start in the wrong order would lose writes.
 //! The argument needs terms that never fall, so [`terms`] first mends servers whose terms have begun again.
 //! [`planner`] begins a [`draft`], and [`stages`] runs these modules and the others on it.
 //! At the end, [`outcome`] judges the files that the steps would leave, and [`outside`] lists where else they lead.
 
 mod addresses;
 mod any_order;
+mod boot;
 mod copies;
 mod draft;
 mod election;
@@ -107,6 +109,8 @@ pub struct Plan {
 #[non_exhaustive]
 pub struct Choices {
     /// Whether every stale, damaged or missing log is replaced by an empty one, so that no start order is needed.
+    ///
+    /// A plan also does that unasked if the files show that a start in the wrong order could erase confirmed writes.
     pub any_order: bool,
     /// The entry after which all writes are given up; see [`Plan::back_to`].
     pub back_to: Option<u64>,

@@ -3,14 +3,26 @@
 //! A server with only a term knows no voters, so it cannot stand for election. It also begins no cluster of its own,
 //! which it would do without any `raft.db`: three of five servers with `bootstrap_expect = 3` are enough for that.
 //!
-//! The term is one above that of all servers. An empty log has no vote, so in a term that was used it could elect a
-//! second leader, whose log `doctor` might not tell from that of the first.
+//! An empty log has forgotten its votes, and must not give a term a second leader. So its term is one above that of each
+//! server that keeps its log. In the later terms, those servers can elect a leader among themselves, as every plan
+//! requires. So the vote of an empty log makes no leader possible that is impossible without it.
+//!
+//! Its term is also above those of the logs that move away, unless that needs more than [`MAX_LEAD`] further terms.
+//! A leader steps down for each answer with a higher term, but does not adopt that term, and a server without entries
+//! never stands and so never passes it on. For example, s3 was cut off, and has reached term 300. With an empty log of
+//! that term, it would depose each leader of s1 and s2 for half an hour.
 
 use super::draft::{Agent, Draft, listed};
 use super::{Kind, Question, Refusal, lists};
 use crate::details::Emptied;
 use crate::facts::{Facts, Product};
 use crate::log::{Position, Store};
+
+/// The number of further terms by which an empty log may be ahead. Each costs an election, which takes about six
+/// seconds by default. In return, the new entries count as newer than those of a log that is put back.
+const MAX_LEAD: u64 = 2;
+/// The `bootstrap_expect` of a server whose configuration shows none. A flag may set it, and this is the usual value.
+const USUAL_BOOTSTRAP_EXPECT: u64 = 3;
 
 /// Returns whether a recovery for any order has emptied a server, which has not caught up since.
 pub(super) fn is_for_any_order(facts: &Facts) -> bool {
@@ -52,17 +64,17 @@ pub(super) fn require_newest(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Plans an empty log for each server whose `raft` moves away, and for any order also for each that has none.
+/// Plans an empty log for each server whose `raft` moves away, and for each without a log that [needs](is_due) one.
 pub(super) fn give_empty_logs(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let Some(newest) = draft.newest() else { return Ok(()) };
-    let term = highest_term(draft.agents.iter()).saturating_add(1);
+    let (kept, all) = (highest_kept_term(draft), highest_term(draft.agents.iter()));
+    let term = if all <= kept.saturating_add(MAX_LEAD) { all } else { kept }.saturating_add(1);
     let is_any_order = draft.choices.any_order;
     let mut emptied = Vec::new();
     for at in 0..draft.agents.len() {
         let agent = &draft.agents[at];
         let (facts, title) = (agent.facts, draft.title(at));
-        let is_due = is_any_order && agent.lacks_log() && !has_empty_log(draft, agent);
-        if !agent.is_discarded && !is_due {
+        if !agent.is_discarded && !is_due(draft, agent) {
             continue;
         }
         if !is_possible(draft, at) {
@@ -75,10 +87,15 @@ pub(super) fn give_empty_logs(draft: &mut Draft<'_>) -> Result<(), Refusal> {
             continue;
         }
         if !agent.is_discarded {
-            draft.cause(
-                Kind::RaftData,
-                format!("{title} has no Raft data, and could begin an empty cluster"),
-            );
+            let text = match agent.stored_term() {
+                own if is_too_high(draft, own) => {
+                    format!(
+                        "{title} has an empty log of term {own}, for which each leader would step down"
+                    )
+                }
+                _ => format!("{title} has no Raft data, and could begin an empty cluster"),
+            };
+            draft.cause(Kind::RaftData, text);
             if facts.details.raft.store.is_some() {
                 draft.discard_log(at);
             }
@@ -144,6 +161,32 @@ pub(super) fn has_term(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
     steps.any(|step| step.empty_log_term.is_some()) || agent.stored_term() > 0
 }
 
+/// Returns whether a server without a log needs an empty one, although its `raft` could stay.
+fn is_due(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
+    if !agent.lacks_log() {
+        false
+    } else if is_too_high(draft, agent.stored_term()) {
+        true
+    } else if draft.choices.any_order {
+        !has_empty_log(draft, agent)
+    } else {
+        agent.stored_term() == 0 && could_begin_cluster(draft, agent)
+    }
+}
+
+/// Returns whether an empty log of this term would depose too many leaders.
+fn is_too_high(draft: &Draft<'_>, term: u64) -> bool {
+    term > highest_kept_term(draft).saturating_add(1 + MAX_LEAD)
+}
+
+/// Returns whether enough servers have no term to begin an empty cluster with this one, if they boot before the others.
+fn could_begin_cluster(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
+    let is_blank = |it: &&Agent<'_>| it.lacks_log() && !it.is_discarded && it.stored_term() == 0;
+    let configured = agent.config().and_then(|config| config.details.bootstrap_expect);
+    let needed = configured.filter(|servers| *servers > 0).unwrap_or(USUAL_BOOTSTRAP_EXPECT);
+    draft.agents.iter().filter(is_blank).count() as u64 >= needed
+}
+
 /// Returns whether a server already has an empty log that is as good as a new one.
 ///
 /// The newest server may have run alone since, which raises its term, but gives no vote to this one.
@@ -151,10 +194,15 @@ fn has_empty_log(draft: &Draft<'_>, agent: &Agent<'_>) -> bool {
     let Some(newest) = draft.newest() else { return false };
     let emptied = agent.facts.details.raft.emptied.as_ref();
     let is_waiting = emptied.is_some_and(|emptied| emptied.newest == newest.last);
-    // The terms of other empty logs are not in use.
-    let others = draft.agents.iter().filter(|it| it.emptied.is_none() || it.stored_term() == 0);
-    let needed = if is_waiting { newest.last.term } else { highest_term(others) };
+    let needed = if is_waiting { newest.last.term } else { highest_kept_term(draft) };
     agent.stored_term() >= needed.max(1)
+}
+
+/// Returns the highest term of the servers that start with a log.
+fn highest_kept_term(draft: &Draft<'_>) -> u64 {
+    // The store of a salvaged server is replaced, and gets the term of its snapshot.
+    let intact = draft.agents.iter().filter(|agent| agent.log.is_some() && !agent.is_salvaged());
+    highest_term(intact).max(draft.newest().map_or(0, |newest| newest.last.term))
 }
 
 fn highest_term<'a>(agents: impl Iterator<Item = &'a Agent<'a>>) -> u64 {

@@ -150,8 +150,9 @@ pub(super) fn require_every_server<'a>(
         return Ok(absent);
     }
     let text = format!(
-        "--any-order needs every server that Raft has known, and {} could return with an old log; add the directories, \
-         or the output of `serfsnap facts` on those machines, or name with --lost what is gone for good",
+        "a plan for any start order needs every server that Raft has known, and {} could return with an old log; add \
+         the directories, or the output of `serfsnap facts` on those machines, or name with --lost what is gone for \
+         good",
         described(&unnamed)
     );
     let refusal = ask(draft, &unnamed, text);

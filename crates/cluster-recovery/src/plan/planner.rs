@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::boot::Danger;
 use super::draft::{Draft, listed};
 use super::kept::Lowering;
 use super::stages::run_stages;
@@ -11,6 +12,15 @@ use super::{
 };
 use crate::details::Details;
 use crate::facts::Facts;
+
+/// The result of one run of the stages.
+struct Judgement {
+    plan: Plan,
+    /// The changes of snapshots after which the stages must run again.
+    lowering: Option<Lowering>,
+    /// Why the plan must not rely on its start order.
+    danger: Option<Danger>,
+}
 
 impl Plan {
     /// Judges the agents, each given as a label for people and its facts, with the default [`Choices`].
@@ -47,17 +57,22 @@ impl Plan {
         agents: &[(&str, &Facts)],
         circumstances: Circumstances<'_>,
     ) -> Self {
+        let for_any_order =
+            || Self::judge(agents, circumstances, Choices { any_order: true, ..choices }).plan;
         let mut warning = None;
         // A recovery for any order still holds without the choice, unless it would have to give up a further log.
         if !choices.any_order && agents.iter().any(|(_, facts)| emptying::is_for_any_order(facts)) {
-            let plan = Self::judge(agents, circumstances, Choices { any_order: true, ..choices });
+            let plan = for_any_order();
             warning = any_order::half_done(&plan);
             if plan.refusal.is_none() && warning.is_none() {
                 return plan;
             }
         }
-        let mut plan = Self::judge(agents, circumstances, choices);
-        plan.warnings.splice(..0, warning);
+        let Judgement { mut plan, danger, .. } = Self::judge(agents, circumstances, choices);
+        if let Some(danger) = danger {
+            plan = danger.avert(plan, for_any_order());
+        }
+        plan.warnings.splice(..0, warning.filter(|_| !plan.is_any_order));
         plan
     }
 
@@ -77,13 +92,13 @@ impl Plan {
         agents: &[(&str, &Facts)],
         circumstances: Circumstances<'_>,
         choices: Choices,
-    ) -> Self {
-        let (plan, lowering) = Self::draft(agents, circumstances, choices, None);
-        let Some(lowering) = lowering else { return plan };
+    ) -> Judgement {
+        let first = Self::draft(agents, circumstances, choices, None);
+        let Some(lowering) = &first.lowering else { return first };
         let after = agents.iter().enumerate().map(|(number, &(label, facts))| {
             (label, lowering.kept.get(&number).map_or(facts, |kept| &kept.facts))
         });
-        Self::draft(&after.collect::<Vec<_>>(), circumstances, choices, Some(&lowering)).0
+        Self::draft(&after.collect::<Vec<_>>(), circumstances, choices, Some(lowering))
     }
 
     /// Runs the stages. They end early, with a [`Lowering`], if snapshots must change before the logs can be compared.
@@ -92,24 +107,28 @@ impl Plan {
         circumstances: Circumstances<'_>,
         choices: Choices,
         lowered: Option<&Lowering>,
-    ) -> (Self, Option<Lowering>) {
+    ) -> Judgement {
         let stand_ins = stand_ins::of(agents);
         match Draft::new(agents, &stand_ins, circumstances, choices) {
             Ok(mut draft) => {
                 draft.lowered = lowered;
                 let judged = require_edition(agents).and_then(|()| run_stages(&mut draft));
+                let mut danger = None;
                 let refusal = judged.and_then(|lost| {
+                    danger = Danger::of(&draft, &lost);
                     let after = outcome::facts_after(&draft);
                     draft.plan.outside = outside::list(&draft, &after);
                     draft.plan.server_names = lost::names_without_log(&draft);
                     outcome::check(&draft, &after, lost)
                 });
                 let lowering = draft.lowering.take();
-                (draft.finish(refusal.err()), lowering)
+                let plan = draft.finish(refusal.err());
+                Judgement { danger: danger.filter(|_| plan.refusal.is_none()), plan, lowering }
             }
             Err(refusal) => {
                 let refusal = require_edition(agents).err().unwrap_or(refusal);
-                (Self { refusal: Some(refusal), ..Self::default() }, None)
+                let plan = Self { refusal: Some(refusal), ..Self::default() };
+                Judgement { plan, lowering: None, danger: None }
             }
         }
     }

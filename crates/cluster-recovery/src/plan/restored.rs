@@ -6,16 +6,18 @@
 
 use super::draft::{Agent, Draft, listed};
 use super::lost::{self, Lost};
-use super::{Kind, Restored, order};
+use super::{Kind, Missing, Restored, order};
 use crate::log::Log;
+
+pub(super) const WRONG_ID: &str = "a node id is lost or copied, so other files may be, too";
 
 /// Explains a start order that needs no `peers.json`. It comes after the order, so that it sees the logs that move away.
 ///
 /// `winner` is the newest stale log that could win without the order.
 pub(super) fn explain(draft: &mut Draft<'_>, lost: &Lost, newest: &Log, winner: Option<&Log>) {
-    let unseen = lost::unnamed(draft, lost);
-    let unseen: Vec<_> = unseen.into_iter().filter(|voter| !lost::is_given(draft, voter)).collect();
-    let trace = trace(draft, newest, winner, unseen.len());
+    let unseen = unseen(draft, lost);
+    let hint = has_wrong_id(draft).then_some(WRONG_ID);
+    let trace = evidence(draft, lost, newest, winner).or(hint);
     if !unseen.is_empty() {
         draft.plan.warnings.extend(lost::about_demoted(draft, &unseen));
         let unseen = lost::described(&unseen);
@@ -61,12 +63,12 @@ pub(super) fn may_be_asked(draft: &Draft<'_>) -> bool {
     }
 }
 
-/// Describes what shows that a server has lost data. `unseen` voters were neither given nor named as lost.
-fn trace(
+/// Describes what shows that a server has lost data.
+pub(super) fn evidence(
     draft: &Draft<'_>,
+    lost: &Lost,
     newest: &Log,
     winner: Option<&Log>,
-    unseen: usize,
 ) -> Option<&'static str> {
     let has_no_log = |agent: &Agent<'_>| agent.facts.is_server && agent.facts.log().is_none();
     // A snapshot has only confirmed entries.
@@ -81,15 +83,20 @@ fn trace(
         Some(
             "a server has forgotten an election in which it stood, so it was restored from a backup",
         )
-    } else if draft.plan.missing.len() > unseen || draft.agents.iter().any(has_no_log) {
+    } else if draft.plan.missing.len() > unseen(draft, lost).len()
+        || draft.agents.iter().any(has_no_log)
+    {
         Some("the newest entries may have been confirmed by a server whose log is gone")
     } else if draft.agents.iter().any(|agent| agent.facts.details.raft.lost_header.is_some()) {
         Some("a log has a damaged header, so it may lack a write that its server has confirmed")
-    } else if has_wrong_id(draft) {
-        Some("a node id is lost or copied, so other files may be, too")
     } else {
         None
     }
+}
+
+/// Returns the voters that were neither given nor named as lost.
+fn unseen(draft: &Draft<'_>, lost: &Lost) -> Vec<Missing> {
+    lost::unnamed(draft, lost).into_iter().filter(|voter| !lost::is_given(draft, voter)).collect()
 }
 
 /// Returns whether too few voters remember the term of the newest entry.

@@ -9,7 +9,7 @@ mod world;
 
 use std::collections::BTreeMap;
 
-use cluster_recovery::{Action, Plan, Product, Turn, Verdict};
+use cluster_recovery::{Action, Plan, Product, Restored, Step, Turn, Verdict};
 use test_support::{Rng, number, rounds};
 
 use self::raft::{VERSIONS, end, members, subsets, voters};
@@ -50,7 +50,7 @@ fn the_oracle_repeats_a_stored_vote_unless_there_is_a_pre_vote() {
     let world = World { product: Product::Consul, machines, is_forked: false, hides_votes: false };
     assert_eq!(VERSIONS.map(|version| world.may_win(version, 0, 0b101)), [true, true, false]);
     assert_eq!(VERSIONS.map(|version| world.may_win(version, 1, 0b110)), [false; 3]);
-    assert_eq!(world.check(false), Ok("order"));
+    assert_eq!(world.check(false), Ok("peers"));
 }
 
 fn try_worlds(any_order: bool, outcomes: &[&str]) {
@@ -109,6 +109,13 @@ impl World {
         let tried = self.after(plan, &plan.machines()).try_order(first, early, &wanted);
         let tried = tried
             .and_then(|()| if plan.is_any_order { self.try_halves(plan, &wanted) } else { Ok(()) });
+        // Only after a question may a plan rely on its order. A boot starts each machine that was given.
+        let tried = tried.and_then(|()| {
+            let given = self.all() & !self.not_given();
+            let booted = if plan.restored == Some(Restored::Ask) { first } else { given };
+            let after = self.after(plan, &plan.machines());
+            after.try_elections(booted, &wanted).map_err(|why| format!("at a boot: {why}"))
+        });
         tried.map_err(|why| format!("{why}\n{plan:?}"))
     }
 
@@ -139,8 +146,13 @@ impl World {
                 return Err(format!("after {done} machines, an older log can win than before"));
             }
             let again = half.plan(true, &[]);
-            let repeats = |agent: usize| machines[..done].contains(&agent);
-            if again.steps.iter().any(|step| repeats(step.agent) && step.empty_log_term.is_some()) {
+            // The second run names no side, and the other one may have a higher term than the empty log.
+            let repeats = |step: &Step| {
+                let own = half.machines[self.given()[step.agent]].term;
+                machines[..done].contains(&step.agent)
+                    && step.empty_log_term.is_some_and(|term| term <= own || !self.is_split())
+            };
+            if again.steps.iter().any(repeats) {
                 return Err(format!(
                     "after {done} machines, a second run empties one again: {again:?}"
                 ));

@@ -1,6 +1,7 @@
 //! The plan for made-up facts: each safety rule, and outages that the agents of the tests cannot cause.
 
 mod any_order;
+mod boot;
 mod demoted;
 mod headers;
 mod moves;
@@ -356,7 +357,7 @@ fn only_the_newest_logs_are_listed() {
     let stale = moved
         .clone()
         .with(&[1, 2], |facts| (log(facts).last, log(facts).current_term) = (at(2, 49), 90));
-    stale.check("s1 -raft, s2 -raft, s1 term=91, s2 term=91, s3 peers=3, s1 later, s2 later");
+    stale.check("s1 -raft, s2 -raft, s1 term=3, s2 term=3, s3 peers=3, s1 later, s2 later");
     let forked = moved
         .with(&[1], |facts| log(facts).last = at(2, 70))
         .with(&[2, 3], |facts| log(facts).last = at(3, 55));
@@ -494,7 +495,10 @@ fn ids_come_back_from_raft() {
         .check("!name its move with --map");
     let behind =
         cluster(Consul, 5).with(&[4, 5], unknown).with(&[1], |facts| log(facts).last = at(2, 51));
-    behind.check("s4 -raft, s5 -raft, s4 term=3, s5 term=3, s4 later, s5 later");
+    // With the votes of s4 and s5, a stale log could win. No file shows which voters they were.
+    assert_eq!(behind.plan().losses(), ["s4", "s5"]);
+    let plan = behind.lost(&[&id(4), &id(5)]).plan();
+    assert!(plan.is_any_order && plan.refusal.is_none(), "{plan:?}");
     base.clone().with(&[3], |facts| config(facts).id = Some(id(1))).check("s3 configure");
     // A copy of a whole directory must not vote for the server that it has replaced.
     let copy =
@@ -692,8 +696,11 @@ fn no_plan_gives_up_the_newest_log_or_writes_different_files() {
         let last = |agent: usize| outage.agents[agent].1.log().map(|log| log.last);
         let Some(newest) = (0..outage.agents.len()).filter_map(last).max() else { continue };
         assert_eq!(plan.refusal, None, "{product:?} {code} {moved}");
-        let first: Vec<_> =
-            plan.agents.iter().filter(|member| member.turn == Turn::First).collect();
+        let is_emptied = |agent: usize| {
+            plan.steps.iter().any(|step| step.agent == agent && step.empty_log_term.is_some())
+        };
+        let first = plan.agents.iter().filter(|member| member.turn == Turn::First);
+        let first: Vec<_> = first.filter(|member| !is_emptied(member.agent)).collect();
         assert!(first.iter().any(|member| last(member.agent) == Some(newest)));
         let files = plan.steps.iter().filter_map(|step| match &step.action {
             Action::WritePeers { servers, .. } => Some((step.agent, servers)),
@@ -713,11 +720,11 @@ fn no_plan_gives_up_the_newest_log_or_writes_different_files() {
 }
 
 #[test]
-fn restored_backups_get_a_start_order_and_no_change() {
+fn only_logs_that_show_a_restore_change() {
     let matters = |outage: &Outage, why: &str| {
-        outage.check_gossip("s2 later");
         let plan = outage.plan();
-        assert!(plan.verdict() == Verdict::Steps && plan.warnings[0].contains(why), "{plan:?}");
+        assert_eq!(plan.steps, outage.clone().any_order(true).plan().steps);
+        assert!(plan.is_any_order && plan.causes[0].text.contains(why), "{plan:?}");
         assert_eq!(plan.restored, Some(Restored::Shown));
     };
     let crash = cluster(Consul, 3).with(&[3], ending(2, 52));

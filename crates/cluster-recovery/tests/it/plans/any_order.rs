@@ -29,8 +29,8 @@ fn every_other_log_is_emptied_and_the_oldest_first() {
     any_order(3).with(&[2, 3], ending(2, 60)).check_gossip("s1 -raft, s1 term=3");
     let uneven =
         any_order(5).with(&[1], damage).with(&[2], ending(2, 55)).with(&[4, 5], ending(2, 60));
-    uneven.with(&[3], |facts| log(facts).current_term = 9).check(
-        "s3 -raft, s3 term=10, s2 -raft, s2 term=10, s1 -raft, s1 term=10, s4 peers=45, s5 peers=45",
+    uneven.with(&[3], |facts| log(facts).current_term = 4).check(
+        "s3 -raft, s3 term=5, s2 -raft, s2 term=5, s1 -raft, s1 term=5, s4 peers=45, s5 peers=45",
     );
     let wiped = any_order(3).with(&[1], |facts| facts.raft = Raft::Empty);
     wiped.with(&[1], |facts| config(facts).bootstraps_alone = true).check("s1 term=3");
@@ -93,7 +93,7 @@ fn lost_writes_and_forks_still_need_the_operator() {
 fn a_second_run_goes_on_where_the_first_has_stopped() {
     let half = any_order(3).with(&[3], ending(2, 60)).with(&[1], emptied(50));
     half.check("s2 -raft, s2 term=3, s3 peers=3");
-    half.clone().any_order(false).check("s1 -node-id, s1 later");
+    half.clone().any_order(false).check("s2 -raft, s2 term=3, s3 peers=3");
     let both = half.with(&[2], emptied(50));
     both.check("s3 peers=3");
     both.any_order(false).check("s3 peers=3");
@@ -187,7 +187,8 @@ fn only_consul_takes_an_empty_log_in_place_of_a_wal() {
 
 #[test]
 fn a_half_done_recovery_is_named_also_without_the_choice() {
-    let half = cluster(Consul, 3).with(&[3], ending(2, 60)).with(&[1], emptied(50));
+    // s2 cannot win, so a plan without the choice leaves its log alone.
+    let half = cluster(Consul, 5).with(&[3, 4, 5], ending(2, 60)).with(&[1], emptied(50));
     half.any_order(false).check_warning("--any-order is not done on s2");
 }
 

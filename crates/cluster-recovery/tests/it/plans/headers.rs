@@ -54,7 +54,9 @@ fn a_longer_log_may_have_only_a_part_of_the_write() {
     let pair = |hidden| {
         cluster(Consul, 3).without(&[3]).with(&[1], hiding(hidden)).with(&[2], ending(2, 51))
     };
-    pair(Some(51)).check("");
+    // s3 may lack that write, too, and would then elect s1.
+    assert_eq!(pair(Some(51)).plan().losses(), ["s3"]);
+    pair(Some(51)).lost(&["s3"]).check("");
     pair(Some(53)).check("!use --back-to 51");
     pair(None).check("!use --back-to 51");
     // The others are a majority, but may have been restored.

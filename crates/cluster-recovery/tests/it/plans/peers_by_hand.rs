@@ -101,7 +101,8 @@ fn a_mended_node_id_leaves_no_step_for_the_next_run() {
         steps.filter(|action| matches!(action, Action::EditSnapshot { .. })).collect::<Vec<_>>()
     };
     assert_eq!(edits(&behind).len(), 2);
-    assert_eq!(edits(&behind.clone().with(&[1], |facts| facts.id = None)), edits(&behind));
+    let without_id = behind.clone().with(&[1], |facts| facts.id = None);
+    assert_eq!(edits(&without_id), edits(&behind.any_order(true)));
 }
 
 #[test]

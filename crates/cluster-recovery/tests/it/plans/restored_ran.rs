@@ -44,7 +44,7 @@ fn an_older_log_that_was_written_later_is_a_side() {
         assert_eq!(ran.sides(), ["s1,s2", "s3"]);
         ran.clone().lost(&["s1"]).check(LATER);
         ran.lost(&["s3"]).check("s3 -raft, s3 term=6, s3 -node-id, s3 later");
-        restored(500, snapshot_time).check("s2 later");
+        restored(500, snapshot_time).check("s1 -raft, s1 term=6, s2 -raft, s2 term=6, s3 peers=3");
     }
 }
 
@@ -57,7 +57,7 @@ fn the_first_entry_that_is_left_counts_if_the_newer_log_has_gone_on() {
         outage.with(&[3], |facts| facts.details.raft.term_heads = vec![head.clone()])
     };
     beginning(400).check(LATER);
-    beginning(500).check("s2 later");
+    beginning(500).check("s1 -raft, s1 term=6, s2 -raft, s2 term=6, s3 peers=3");
 }
 
 #[test]

@@ -90,9 +90,12 @@ fn a_seed_of_the_later_group_matters_only_with_the_start_order() {
     // Started together, s1 and s2 could elect a stale log.
     let both = cluster(Consul, 3).with(&[3], ending(2, 51)).joining(&[1], "2 3");
     both.check_joins("s2 later", &["so start s3 before it"]);
-    // A snapshot of Raft shows that the others were restored.
-    let shown = ahead.with(&[3], |facts| log(facts).snapshot = Some(at(2, 51)));
-    shown.check_joins("s1 configure, s3 configure, s2 later", &[]);
+    // A snapshot of Raft shows that the others were restored, and a large value leaves only the order.
+    let shown = ahead.with(&[3], |facts| {
+        (log(facts).last, log(facts).snapshot) = (at(2, 52), Some(at(2, 51)));
+        facts.details.raft.last_chunk = Some(52);
+    });
+    shown.check_joins("s2 configure, s1 configure, s3 configure, s2 later", &[]);
 }
 
 #[test]

@@ -17,8 +17,12 @@ fn restored_before_vote(candidate: usize) -> Outage {
 
 #[test]
 fn a_server_never_starts_with_the_one_that_has_its_stored_vote() {
-    restored_before_vote(1).check("s1 later");
-    restored_before_vote(2).check("s2 later");
+    // A large value rules out the plan for any order.
+    let ordered = |candidate| {
+        restored_before_vote(candidate).with(&[3], |it| it.details.raft.last_chunk = Some(51))
+    };
+    ordered(1).check("s1 configure, s1 later");
+    ordered(2).check("s2 configure, s2 later");
     restored_before_vote(1).without(&[2]).lost(&["s2"]).check("!would repeat its last vote");
     // It has passed that term.
     restored_before_vote(1).with(&[1], |facts| log(facts).current_term = 3).check("s2 later");
