@@ -2,6 +2,7 @@
 //!
 //! `cargo test` runs a few of them. `cargo xtask outages` selects others through the variables `OUTAGES_*`.
 
+mod afterwards;
 mod attempt;
 mod catch_up;
 mod compaction;
@@ -32,7 +33,7 @@ use self::trial::Options;
 use test_support::{in_parallel, number};
 
 /// The outages of `cargo test`.
-const FEW: [&str; 12] = [
+const FEW: [&str; 14] = [
     "nomad-restored_ran",
     "consul-twins",
     "nomad1.11-header",
@@ -45,6 +46,8 @@ const FEW: [&str; 12] = [
     "consul-swapstale",
     "consul-two_lost",
     "consul-ids_and_keyrings",
+    "consul-high_term",
+    "nomad-undo_later",
 ];
 /// The number of clusters at a time. They mostly wait, so two cores are enough for these.
 const JOBS: usize = 8;

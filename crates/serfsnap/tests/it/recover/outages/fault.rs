@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::json;
+use test_support::raft_db::set_term;
 use test_support::{Agent, Pool, Signal, holds_within, http, pause, unused_host, wait_until};
 
 use super::attempt::{self, Mistake};
@@ -24,6 +25,8 @@ const CHUNKED_BYTES: usize = 512 * 1024 - 2;
 const PROMOTIONS: usize = 4;
 /// Limits the attempts to let a certain server win the next term, which a busy machine may spoil.
 const ELECTIONS: usize = 4;
+/// The term of a server after about 35 minutes of elections at default settings.
+const HIGH_TERM: u64 = 300;
 
 /// What each new node name has in front of the old one.
 pub(super) const RENAMED: &str = "new-";
@@ -77,6 +80,8 @@ pub(super) enum Fault {
     LeftoverPeers,
     /// The servers have a `peers.json` in the format of Raft protocol 2, a list of addresses.
     OldPeers,
+    /// The servers were cut off for long, and have lost many elections. A patch of their term stands in for these.
+    HighTerm,
     Damage(Part, Harm),
     /// The data directories are empty.
     Wipe,
@@ -235,6 +240,7 @@ impl Fault {
             Self::Move => site.cluster[name].addr = unused_host().to_string(),
             Self::Rename => site.cluster[name].node_name.insert_str(0, RENAMED),
             Self::Bootstrap => site.set_bootstrap(name, 1),
+            Self::HighTerm => set_term(&agent.raft_dir().join("raft.db"), HIGH_TERM),
             Self::CloneId => {
                 let source = site.servers().into_iter().find(|other| !all.contains(other));
                 let id = site.cluster[source.unwrap()].node_id();

@@ -7,16 +7,17 @@ use super::damage::Harm::{Cut, Empty, Flip, Remove, Zero};
 use super::damage::Part::{Id, KeyFiles, Keyring, Log, States};
 use super::fault::Fault::{
     self, Abandon, Backup, BigValue, Bootstrap, ClientReturns, CloneId, ColdBackup, Crash, Damage,
-    DeleteLogs, FlipHeader, Fork, Interrupt, LeaderAhead, Leave, LeaveWriting, LeftoverPeers,
-    LongLog, Lose, Move, OldPeers, OtherKey, Outdate, Promote, Quiet, Recover, Redeploy, Rename,
-    Restart, Return, Rotate, RunAlone, Shift, Stale, TermBackup, Twin, Wipe, WriteApart,
-    WrongPeers,
+    DeleteLogs, FlipHeader, Fork, HighTerm, Interrupt, LeaderAhead, Leave, LeaveWriting,
+    LeftoverPeers, LongLog, Lose, Move, OldPeers, OtherKey, Outdate, Promote, Quiet, Recover,
+    Redeploy, Rename, Restart, Return, Rotate, RunAlone, Shift, Stale, TermBackup, Twin, Wipe,
+    WriteApart, WrongPeers,
 };
-use super::outage::Expect::{self, Any, Healthy, Names, Order, Peers, Salvage, Sides, Steps};
+use super::outage::Expect::{self, Any, Healthy, Names, Peers, Salvage, Sides, Steps};
 use super::outage::Feature::{
-    self, Advertises, AnyOrder, AtOnce, Client, Compaction, Config, ExpectsThree, Facts, HostNames,
-    IgnoresOrder, KeepsDead, KeepsReturned, LeaderCrashes, NamesLost, NoMap, Overlooks, Pastes,
-    Repeats, RetryJoin, Secured, Snapshots, StaleAsksFirst, StalestFirst, StopsHalfWay, WrongFlags,
+    self, Advertises, AnyOrder, AtOnce, Boots, Client, Compaction, Config, ExpectsThree, Facts,
+    HostNames, IgnoresOrder, KeepsDead, KeepsReturned, LeaderCrashes, NamesLost, NoMap, Overlooks,
+    Pastes, Repeats, RepeatsLater, RetryJoin, Secured, Snapshots, StaleAsksFirst, StalestFirst,
+    StopsHalfWay, Stutters, UndoesLater, WrongFlags,
 };
 use super::outage::FlagMistake::{Mistyped, RaftPort, Reversed};
 use super::outage::Resume::{AfterStart, NewFacts, OldFacts};
@@ -68,8 +69,8 @@ const TABLE: &[Row] = &[
     ("swapstale",         3, &[(Stale, "s1"), (Rotate, "s1 s2")],           STALE,        [Peers, Peers]),
     ("swapstale_rotated", 3, &[(Stale, "s1"), (Rotate, ALL)],               STALE,        [Peers, Peers]),
     ("swapstale_shifted", 3, &[(Stale, "s1"), (Move, "s3"), (Shift, "s1 s2")], STALE,     [Peers, Peers]),
-    ("backups",           3, &[(ColdBackup, "s1 s2")],                      &[StalestFirst], [Order, Order]),
-    ("backups_compact",   3, &[(ColdBackup, "s1 s2")],                      &[Compaction, StalestFirst], [Any, Order]),
+    ("backups",           3, &[(ColdBackup, "s1 s2")],                      &[Boots, StalestFirst], [Peers, Peers]),
+    ("backups_compact",   3, &[(ColdBackup, "s1 s2")],                      &[Compaction, StalestFirst], [Any, Peers]),
     ("backups_uneven",    3, &[(Backup, "s1 s2")],                          &[StalestFirst], [Any, Any]),
     ("forked_keep_new",   3, FORKED,                                        &[],          [Sides, Sides]),
     ("forked_keep_old",   3, FORKED,                                        &[KeepsReturned], [Sides, Sides]),
@@ -84,8 +85,8 @@ const TABLE: &[Row] = &[
     ("onelog",            3, &[(Stale, "s3"), (Damage(Log, Zero), "s1")],   STALE_SNAPSHOTS, [Steps, Steps]),
     ("flipsnap",          3, &[(Stale, "s3"), (Damage(States, Flip), "s1"), (Lose, "s2")], STALE_SNAPSHOTS, [Steps, Steps]),
 
-    ("revote",            3, &[(TermBackup, "s1 s2")],                      &[AtOnce, StaleAsksFirst], [Order, Order]),
-    ("tried",             3, &[RESTORED, (RunAlone, "s3 s1")],              &[StalestFirst], [Order, Order]),
+    ("revote",            3, &[(TermBackup, "s1 s2")],                      &[AtOnce, StaleAsksFirst], [Peers, Peers]),
+    ("tried",             3, &[RESTORED, (RunAlone, "s3 s1")],              &[StalestFirst], [Any, Any]),
     ("bootstrap",         3, &[(Bootstrap, "s1"), (Damage(Log, Zero), "s1")], &[IgnoresOrder, StalestFirst], [Steps, Steps]),
     ("peers_names",       3, &[(WrongPeers(Mistake::Names), ALL)],          &[],          [Peers, Peers]),
     ("peers_names_one",   3, &[(WrongPeers(Mistake::Names), "s1")],         &[],          [Any, Any]),
@@ -144,6 +145,11 @@ const TABLE: &[Row] = &[
     ("twins_original",    2, TWINS,                                         &[Pastes, Facts], [Sides, Sides]),
     ("header",            1, &[(Quiet, ""), (FlipHeader, "s1")],            &[Pastes],    [Any, Any]),
     ("header_of_one",     3, &[(Quiet, ""), (FlipHeader, "s1")],            &[Pastes],    [Any, Any]),
+
+    ("boot",              3, &[(Backup, "s1 s2"), (Wipe, "s2")],            &[Boots, StalestFirst, Config], [Peers, Peers]),
+    ("high_term",         3, &[(Stale, "s3"), (HighTerm, "s3")],            NO_ORDER,     [Steps, Steps]),
+    ("undo_later",        3, &[(Lose, "s2 s3")],                            &[NamesLost, Stutters, UndoesLater], [Peers, Peers]),
+    ("swap_later",        3, &[(Rotate, "s1 s2")],                          &[Compaction, Stutters, RepeatsLater], [Peers, Peers]),
 ];
 
 const RESTORED_RAN: &[(Fault, &str)] = &[(Outdate, "s1 s2"), (WriteApart, "s1 s2")];

@@ -360,7 +360,7 @@ impl Operator {
     }
 
     /// Returns the arguments of each call of `recover`.
-    fn calls(&self, site: &Site<'_>) -> Vec<Vec<String>> {
+    pub(super) fn calls(&self, site: &Site<'_>) -> Vec<Vec<String>> {
         let arguments = self.arguments(site);
         if !site.outage.has(Feature::Facts) {
             return vec![arguments];
@@ -459,7 +459,20 @@ fn finish(site: &Site<'_>, calls: &[Vec<String>]) -> Result<Plan, String> {
     Ok(plan)
 }
 
-fn recover(site: &Site<'_>, arguments: &[String]) -> Result<Plan, String> {
+/// Returns the plan of a call of `recover`. That of a second call in a row must be the same, and change nothing.
+pub(super) fn recover(site: &Site<'_>, arguments: &[String]) -> Result<Plan, String> {
+    let plan = recover_once(site, arguments)?;
+    if site.outage.has(Feature::Stutters) {
+        let before = site.contents();
+        let again = recover_once(site, arguments)?;
+        if !again.equals(&plan) || site.contents() != before {
+            return Err(format!("the same command has another effect: {:?}", again.actions()));
+        }
+    }
+    Ok(plan)
+}
+
+fn recover_once(site: &Site<'_>, arguments: &[String]) -> Result<Plan, String> {
     match run(site, &["recover", "--yes", "--json"], arguments) {
         (0, output) => Ok(Plan(serde_json::from_str(&output).expect("recover prints JSON"))),
         (code, output) => {

@@ -71,6 +71,14 @@ pub(super) enum Feature {
     StopsHalfWay(Resume),
     /// The operator runs `recover` twice, and follows the second output.
     Repeats,
+    /// The operator gives each `recover` and each undo twice in a row.
+    Stutters,
+    /// When the cluster has served and stopped, the operator gives the last `recover` again.
+    RepeatsLater,
+    /// When the cluster has taken writes and stopped, the operator pastes the undo that `recover` has offered.
+    UndoesLater,
+    /// After `recover`, all machines boot before the operator can keep a start order. The stalest comes first.
+    Boots,
     /// The operator runs `doctor` after `recover`, and starts the agents as that output says.
     AsksAgain,
     /// Of two sides, the operator keeps the one with the servers that have returned, or were restored or cloned.

@@ -65,6 +65,11 @@ impl Plan {
         by_hand.map(|step| (agent(&step["agent"]), text(&step["text"])))
     }
 
+    /// Returns whether a step by hand keeps a server from starting at a boot.
+    pub(super) fn asks_to_prevent_boot(&self) -> bool {
+        self.settings().any(|(_, text)| text.contains("systemctl disable"))
+    }
+
     pub(super) fn warns_of(&self, word: &str) -> bool {
         list(&self.0["warnings"]).any(|warning| text(warning).contains(word))
     }

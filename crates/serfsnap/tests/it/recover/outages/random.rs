@@ -56,13 +56,46 @@ const FEATURES: [(Feature, u64); 17] = [
     (Feature::StalestFirst, 2),
 ];
 
+/// What happens around the commands of any outage, each with the number of outages of which one has it.
+const SLIPS: [(Feature, u64); 4] = [
+    (Feature::Boots, 2),
+    (Feature::Stutters, 2),
+    (Feature::RepeatsLater, 2),
+    (Feature::UndoesLater, 2),
+];
+
 /// The number of outages of which one has faults that hide writes, in place of those of [`FAULTS`].
 const HIDING: u64 = 6;
 
 /// Returns the outage of a seed.
 pub(super) fn outage(seed: u64) -> Outage {
     let (outage, rng) = (draw_outage(seed), &mut Rng::new(seed.rotate_left(16)));
-    if rng.one_in(HIDING) { with_hidden_writes(rng, outage) } else { outage }
+    let mut outage = if rng.one_in(HIDING) { with_hidden_writes(rng, outage) } else { outage };
+    draw_high_term(rng, &mut outage);
+    outage.features.extend(SLIPS.iter().filter(|(_, many)| rng.one_in(*many)).map(|pair| pair.0));
+    if outage.has(Feature::Boots) && !outage.has(Feature::AtOnce) {
+        outage.features.retain(|feature| *feature != Feature::StalestFirst);
+        outage.features.push(Feature::StalestFirst);
+    }
+    outage
+}
+
+/// Often lets a server that has missed writes, or whose log is damaged, have lost many elections before.
+///
+/// Nomad 1.11 asks for a pre-vote, so the term of a server that is cut off does not rise.
+fn draw_high_term(rng: &mut Rng, outage: &mut Outage) {
+    let first = outage.rounds()[0];
+    let behind =
+        first.hit(|it| matches!(it, Stale | Crash | Damage(Log, _)) || it.restores_backup());
+    // Agents that run would pass the term on.
+    let is_possible = outage.release != Release::CurrentNomad
+        && outage.servers > 2
+        && !first.has(|fault| fault.runs_agents() || fault == FlipHeader);
+    let count = first.0.len();
+    if let Some(name) = behind.first().filter(|_| is_possible && !rng.one_in(4)) {
+        outage.faults.insert(count, (Fault::HighTerm, vec![name]));
+        outage.faults[..=count].sort();
+    }
 }
 
 /// Replaces the faults by a history after which a careless recovery loses confirmed writes without a sign.

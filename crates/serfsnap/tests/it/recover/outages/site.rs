@@ -17,7 +17,7 @@ use super::operator::Operator;
 use super::outage::{Feature, Outage, Round, SERVERS};
 use super::remains::Remains;
 use super::report::{Failed, Failure};
-use crate::common::{append, copy_directory};
+use crate::common::{append, copy_directory, stdout};
 
 /// The directory in which the data directories are kept as the outage left them.
 const SAVED: &str = "outage";
@@ -383,7 +383,8 @@ impl<'a> Site<'a> {
     /// Keeps the data directories as they are now.
     pub(super) fn save(&self) {
         if self.path(SAVED).exists() {
-            fs::rename(self.path(SAVED), self.path("first-outage")).unwrap();
+            let earlier = format!("{SAVED}-of-{}-writes", self.load.confirmed().len());
+            fs::rename(self.path(SAVED), self.path(&earlier)).unwrap();
         }
         fs::create_dir(self.path(SAVED)).unwrap();
         for name in &self.machines {
@@ -402,6 +403,16 @@ impl<'a> Site<'a> {
     /// Returns whether the data directories are as the outage left them.
     pub(super) fn is_unchanged(&self) -> bool {
         self.machines.iter().all(|name| are_equal(&self.path(name), &self.path(SAVED).join(name)))
+    }
+
+    /// Returns a checksum of each file of the agents, apart from those of recoveries.
+    pub(super) fn contents(&self) -> BTreeSet<String> {
+        let mut find = command("find");
+        find.args(&self.machines).current_dir(self.cluster.root());
+        find.args("-name serfsnap-recover -prune -o -type f -exec cksum {} +".split(' '));
+        let output = find.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        stdout(&output).lines().map(str::to_owned).collect()
     }
 
     /// Waits until a write works through every agent, and all servers have the old keys and the same new ones.

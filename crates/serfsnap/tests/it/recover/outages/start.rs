@@ -38,7 +38,12 @@ fn groups(site: &Site<'_>, plan: &Plan) -> [Vec<&'static str>; 2] {
     // The tool lets an operator start in any way if nothing was restored, copied, wiped or damaged.
     let is_free = plan.0["restored"] == "ask" && !site.round.has(Fault::tampers);
     let mut later = plan.group("later");
-    if plan.verdict() == "serves" || is_free && site.outage.has(Feature::AtOnce) {
+    // If only the operator knows of a restore, no tool can protect a boot.
+    let boots = site.outage.has(Feature::Boots) && (is_free || plan.0["restored"] != "ask");
+    if plan.verdict() == "serves"
+        || boots && !plan.asks_to_prevent_boot()
+        || is_free && site.outage.has(Feature::AtOnce)
+    {
         later.clear();
     } else if site.outage.has(Feature::IgnoresOrder) {
         // Even with `--any-order`, the tool may know too little of a wiped server.
@@ -57,7 +62,14 @@ fn start_servers(
     joins: &mut Vec<Join>,
 ) -> Result<(), String> {
     if !site.outage.has(Feature::AtOnce) {
-        return start_in_turn(site, names, joins);
+        let is_early = names.iter().any(|name| !plan.group("first").contains(name))
+            && names.iter().any(|name| plan.group("first").contains(name));
+        start_in_turn(site, names, joins)?;
+        // A server whose address no file has can only find those that run before it.
+        if is_early && site.outage.has(Feature::Boots) {
+            join_those_apart(site);
+        }
+        return Ok(());
     }
     let laggards = site.outage.has(Feature::LeaderCrashes).then(|| Laggards::among(site, &names));
     if let Some(name) = site.start_at_once(&names).first() {

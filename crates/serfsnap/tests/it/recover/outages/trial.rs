@@ -11,12 +11,12 @@ use test_support::{Agent, OLD_KEYS, Release, holds_within};
 use super::fault::Fault;
 use super::load::PREFIX;
 use super::operator::Operator;
-use super::outage::{Expect, Feature, Outage, Resume};
+use super::outage::{Expect, Feature, Outage, Resume, Round};
 use super::plan::Plan;
 use super::remains::Remains;
 use super::report::{Control, Failed, Failure, Report};
 use super::site::Site;
-use super::{start, stored};
+use super::{afterwards, start, stored};
 use crate::common::copy_directory;
 
 /// Limits the waits for a recovered cluster. A leader compares its voters with gossip once a minute.
@@ -70,7 +70,34 @@ fn check(site: &mut Site<'_>, options: Options, report: &mut Report) -> Result<(
     site.cause_outage(*last);
     // A tool without `--any-order` has another plan, and is judged only by the result.
     let has_flags = site.outage.has(Feature::AnyOrder) == site.outage.gets_any_order();
-    recover(site, options, site.outage.expect.filter(|_| has_flags), report)
+    let operator = recover(site, options, site.outage.expect.filter(|_| has_flags), report)?;
+    if report.is_beyond_help { Ok(()) } else { go_on(site, &operator, report) }
+}
+
+/// Gives the commands of a recovery that the operator may still paste when the cluster has taken new writes.
+fn go_on(site: &mut Site<'_>, operator: &Operator, report: &mut Report) -> Result<(), Failed> {
+    let [undoes, repeats] =
+        [Feature::UndoesLater, Feature::RepeatsLater].map(|habit| site.outage.has(habit));
+    if !undoes && !repeats {
+        return Ok(());
+    }
+    let due = afterwards::stop(site);
+    if undoes
+        && let lost = afterwards::undo(site, &due)
+        && let Some(key) = lost.first()
+    {
+        report.writes[2] += lost.len();
+        return Err((Failure::LostWrites, format!("the undo drops {}, such as {key}", lost.len())));
+    }
+    if repeats {
+        site.save();
+        if let Some(plan) = afterwards::repeat(site, operator)? {
+            // The faults are mended, so the operator has no reason to keep an order.
+            site.round = Round(&[]);
+            start_and_judge(site, &plan, due, report)?;
+        }
+    }
+    Ok(())
 }
 
 /// Follows the tool until the cluster serves, and checks that it has every write that it can have.
@@ -79,7 +106,7 @@ fn recover(
     options: Options,
     expect: Option<Expect>,
     report: &mut Report,
-) -> Result<(), Failed> {
+) -> Result<Operator, Failed> {
     let wrong = |why: String| (Failure::WrongPlan, why);
     if site.remains.values().all(|remains| remains.end.is_none()) {
         return Err((Failure::NothingLeft, "no log and no snapshot is intact".to_owned()));
@@ -103,7 +130,7 @@ fn recover(
     }
     if matches!(expect, Some(Expect::Names(word)) if plan.gives_up_because_of(word)) {
         report.is_beyond_help = true;
-        return Ok(());
+        return Ok(operator);
     } else if is_refused {
         return Err((Failure::Refused, plan.refusal().to_owned()));
     }
@@ -131,13 +158,13 @@ fn recover(
     start_and_judge(site, &advice, due, report)?;
     rules.map_err(wrong)?;
     check_expectation(site, &operator, &plan, expect.unwrap_or(Expect::Any)).map_err(wrong)?;
-    if plan.has_action("write-peers") && can_elect(site) {
+    if plan.has_action("write-peers") && can_elect(site, &plan) {
         return Err(wrong("it writes peers.json although an election can be won".to_owned()));
     }
     if let Some(facts) = facts {
         stored::write(site.outage, &facts);
     }
-    Ok(())
+    Ok(operator)
 }
 
 /// Checks that `recover` has `done` the plan of `doctor`, no more and no less.
@@ -162,11 +189,11 @@ fn check_recover(
     if let Some(again) = again.find(|again| again.verdict() == "unknown" || again.changes_files()) {
         return Err(format!("after recover: {:?} {}", again.actions(), again.refusal()));
     }
-    if site.outage.gets_any_order() {
+    if site.outage.gets_any_order() || plan.0["any_order"] == true {
         let end = |name: &&str| Remains::read(&site.cluster[name].raft_dir()).end;
         let ends: BTreeSet<_> = site.servers().iter().filter_map(end).collect();
         if ends.len() > 1 {
-            return Err(format!("--any-order has left logs that end at {ends:?}"));
+            return Err(format!("a plan for any order has left logs that end at {ends:?}"));
         }
     }
     Ok(())
@@ -277,7 +304,10 @@ fn check_expectation(
     // Even a clean stop may leave one server an entry ahead.
     let fits = match (expect, found) {
         (Expect::Healthy, Expect::Order) => site.has_unequal_logs(),
-        (Expect::Steps, Expect::Peers) => site.has_unequal_logs() && site.round.has(Fault::moves),
+        (Expect::Steps, Expect::Peers) => {
+            site.has_unequal_logs()
+                && (site.round.has(Fault::moves) || plan.0["restored"] == "shown")
+        }
         _ => expect == found || expect == Expect::Any,
     };
     let warnings = plan.0["warnings"].as_array().unwrap();
@@ -289,7 +319,7 @@ fn check_expectation(
 }
 
 /// Returns whether the faults certainly leave a quorum that can safely elect a leader without `peers.json`.
-fn can_elect(site: &Site<'_>) -> bool {
+fn can_elect(site: &Site<'_>, plan: &Plan) -> bool {
     let (outage, round) = (site.outage, site.round);
     // Agents that have run with a fault may have removed voters, or applied a `peers.json`.
     let has_run = round.has(Fault::runs_agents) || outage.rounds().len() > 1;
@@ -304,8 +334,8 @@ fn can_elect(site: &Site<'_>) -> bool {
     let hit = round.hit(|fault| fault.may_destroy_log() || fault.moves() && minds_moves).len();
     let spares_quorum =
         hit == 0 || 2 * hit < outage.servers && !round.has(Fault::may_change_voters);
-    // `--any-order` empties stale logs, too.
-    let empties_more = outage.gets_any_order() && site.has_unequal_logs();
+    // A plan for any order empties stale logs, too.
+    let empties_more = plan.0["any_order"] == true && site.has_unequal_logs();
     spares_quorum && !empties_more && !has_run && !is_risky && !round.has(Fault::restores_backup)
 }
 
