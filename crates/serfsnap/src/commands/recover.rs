@@ -31,7 +31,7 @@ use crate::case_output::{self, json};
 ///
 /// It mends gossip snapshots, node ids and keyrings, and writes a peers.json only if no start order is enough.
 /// After a deleted raft.db or raft/wal, it lowers the term of the snapshot on which the writes since then rest.
-/// With --any-order, it empties every stale log, so that the servers may then start in any order.
+/// With --any-order, or if the files show lost data, it empties every stale log, so that the servers may start in any order.
 /// It never writes into an existing log of Raft and deletes nothing: old files go to serfsnap-recover/ in the data directory,
 /// from where --undo restores them; if that would lose writes, it asks for --give-up-writes. After an interruption, run the same command again,
 /// with new facts if a server has started since.
