@@ -52,5 +52,5 @@ impl Details {
     /// The edition of the details that this version gathers.
     ///
     /// A release raises it if a verdict needs a detail that the previous release did not gather.
-    pub const EDITION: u32 = 2;
+    pub const EDITION: u32 = 3;
 }
