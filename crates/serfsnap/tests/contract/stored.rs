@@ -31,11 +31,12 @@ const VOTERS: [(&str, &str); 3] = [
 ];
 
 /// The releases with the facts of `corpus/nomad-servers`.
-const WITH_FACTS: [&str; 3] = ["dc97166", "4342ba1", "71ca5e0"];
+const WITH_FACTS: [&str; 4] = ["dc97166", "4342ba1", "71ca5e0", "7c7b54b"];
 /// The recoveries of these servers with [`MAP`] that were killed.
-const INTERRUPTED: [&str; 2] = ["dc97166/interrupted", "71ca5e0/interrupted"];
+const INTERRUPTED: [&str; 3] =
+    ["dc97166/interrupted", "71ca5e0/interrupted", "7c7b54b/interrupted"];
 /// The recoveries of these servers with [`MAP`] that ran to their end.
-const FINISHED: [&str; 2] = ["4342ba1/recovered", "71ca5e0/recovered"];
+const FINISHED: [&str; 3] = ["4342ba1/recovered", "71ca5e0/recovered", "7c7b54b/recovered"];
 
 const RELEASES: [Release; 2] = [
     Release {
@@ -124,10 +125,9 @@ fn released_facts_keep_every_field() {
             let mut stored = read_json(&release.join(format!("facts/{name}.json")));
             let facts: Facts = serde_json::from_value(stored.clone()).unwrap();
             // The tool adds these fields to those of `Facts`.
-            stored
-                .as_object_mut()
-                .unwrap()
-                .retain(|key, _| key != "serfsnap_facts" && key != "time");
+            for key in ["serfsnap_facts", "time", "machine_addresses", "may_be_copy"] {
+                stored.as_object_mut().unwrap().remove(key);
+            }
             contained(&stored, &json!(facts)).unwrap();
         }
     }
