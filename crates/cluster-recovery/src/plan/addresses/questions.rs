@@ -60,7 +60,7 @@ pub(super) fn about_configurations(
         }
     }
     // With a port, a place does not show whether it is that of Raft or of gossip.
-    if has_chain(&moves) && configured.iter().all(|(_, place)| !has_port(place)) {
+    if has_chain(draft, &moves) && configured.iter().all(|(_, place)| !has_port(place)) {
         moves = as_moves(draft, &configured, true);
     }
     let mut answers = vec![answer(draft, "If they start as configured", &configured, moves)];
@@ -104,7 +104,7 @@ pub(in crate::plan) fn require_confirmed(draft: &Draft<'_>) -> Result<(), Refusa
     let is_ambiguous = |(old, new): &(String, String)| {
         has_entry(draft, old) || moves.iter().any(|other| other.0 == *old && other.1 != *new)
     };
-    if has_chain(&moves) {
+    if has_chain(draft, &moves) {
         moves = as_moves(draft, &last, true);
     } else if moves.iter().any(is_ambiguous) {
         for (old, new) in &mut moves {
@@ -182,10 +182,16 @@ fn as_moves(draft: &Draft<'_>, places: &[(usize, String)], by_id: bool) -> Vec<(
     places.iter().map(entry).collect()
 }
 
-/// Returns whether one move ends where another one begins.
-fn has_chain(moves: &[(String, String)]) -> bool {
+/// Returns whether one move ends where another one begins, among these and those that the operator has named.
+fn has_chain(draft: &Draft<'_>, moves: &[(String, String)]) -> bool {
     let real = || moves.iter().filter(|(old, new)| old != new);
-    real().any(|(_, new)| real().any(|(old, _)| old == new))
+    let is_reached = |host: &str| {
+        let mut mapped = draft.agents.iter().filter(|agent| agent.is_mapped);
+        mapped.any(|agent| agent.rpc.as_deref().map(host_of) == Some(host))
+    };
+    real().any(|(old, new)| {
+        is_reached(old) || has_entry(draft, new) || real().any(|(other, _)| other == new)
+    })
 }
 
 fn has_port(place: &str) -> bool {
