@@ -38,7 +38,9 @@ impl OldFacts {
     }
 
     fn are_those_of(&self, agent: &NamedAgent) -> bool {
-        agent.directory.is_none() && agent.time == self.time && agent.facts == self.facts
+        // New facts of an interrupted recovery describe the old files, too.
+        let is_before = agent.directory.is_none() && agent.machine.interrupted.is_none();
+        is_before && agent.time == self.time && agent.facts == self.facts
     }
 }
 

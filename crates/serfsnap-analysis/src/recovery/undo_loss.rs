@@ -75,17 +75,19 @@ impl Undo<'_> {
 
     /// Describes the loss after a run of the server that has this journal and these facts.
     fn after_run(&self, server: &str, journal: &Journal, now: &Facts) -> Result<Loss, Cause> {
+        // Damage changes a log, too, and hides whether the server has run.
+        let has = if matches!(now.raft, Raft::Log(_) | Raft::Empty) { "has" } else { "may have" };
         let has_all_logs = self.record.keeps_logs && self.is_complete;
         if !has_all_logs && !self.has_needed_log() {
             return Err(format!(
-                "{server} has run since, and this recovery has no copy of every server's log; old files do not fit a \
+                "{server} {has} run since, and this recovery has no copy of every server's log; old files do not fit a \
                  cluster that has moved on, so run `serfsnap doctor` on all servers instead"
             )
             .into());
         }
         Ok(Loss {
             cause: format!(
-                "{server} has run since the recovery, so the undo can lose confirmed writes"
+                "{server} {has} run since the recovery, so the undo can lose confirmed writes"
             ),
             condition: format!(
                 "To give up all writes since the recovery: {}",
