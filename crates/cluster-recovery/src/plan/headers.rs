@@ -31,7 +31,7 @@ pub(super) fn require_consent(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let time = draft.fresh_agents().find_map(|agent| agent.facts.details.raft.last_time);
     // The damaged file is one of BoltDB with either store, and needs no steps by hand.
     let (agent, folder, store) = (hit.number, file.to_owned(), Store::Bolt);
-    let fallback = Fallback { agent, folder, at: newest.last, time, store };
+    let fallback = Box::new(Fallback { agent, folder, at: newest.last, time, store });
     draft.cause(Kind::RaftData, format!("a header of {file} is damaged on {titles}"));
     Err(Refusal::new(format!(
         "a start can silently drop the last write of {titles}, and nothing shows that another log has it; add any \

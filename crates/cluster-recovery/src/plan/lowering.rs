@@ -179,7 +179,7 @@ impl<'r, 'a> NewHistory<'r, 'a> {
             draft.path(at, &snapshot.folder),
             draft.title(at)
         );
-        Refusal::new(text).asking(Question::BackTo { fallback, give_up })
+        Refusal::new(text).asking(Question::BackTo { fallback: Box::new(fallback), give_up })
     }
 
     /// Describes the writes of the rivals, of which the newest ends at the entry `end`.

@@ -41,7 +41,7 @@ pub enum Question {
     /// May the cluster go back to an entry, and lose all later writes?
     BackTo {
         /// The newest snapshot, or the newest log if a damaged header has shortened it.
-        fallback: Fallback,
+        fallback: Box<Fallback>,
         /// The choice against that snapshot, if the servers have taken other writes since their terms began again.
         give_up: Option<GiveUp>,
     },

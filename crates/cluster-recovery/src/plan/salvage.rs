@@ -83,7 +83,7 @@ pub(super) fn go_back(draft: &mut Draft<'_>, lost: &mut Lost) -> Result<(), Refu
     let absent = voters.filter(|voter| draft.holder(voter).is_none());
     draft.plan.missing = absent.map(|voter| lost::missing(draft, voter)).collect();
     lost::require_named(draft, lost)?;
-    let question = Question::BackTo { fallback, give_up: None };
+    let question = Question::BackTo { fallback: Box::new(fallback), give_up: None };
     if kept.is_empty() {
         return Err(Refusal::new(format!(
             "no log is intact, and `recover` cannot write a new raft/wal for Nomad; restore the snapshot of entry {index} into \

@@ -63,7 +63,9 @@ impl Situation<'_> {
         hints.retain(|hint| !self.follows_from_repair(hint));
         if is_mixed {
             // Any further agent may belong to the other cluster by now.
-            hints.iter_mut().for_each(|hint| hint.others.clear());
+            for hint in &mut hints {
+                hint.others.clear();
+            }
         }
         HintsAndOrder { hints, ..self.without_hints() }
     }

@@ -148,17 +148,6 @@ pub(crate) fn print<'a>(
             plan.agents.iter().filter(|member| member.turn == turn && plan.refusal.is_none());
         members.map(|member| case.label(member)).collect()
     };
-    let agent = |member: &'a Member| AgentRow {
-        agent: case.label(member),
-        name: &member.title,
-        address: member.address.as_deref(),
-        id: member.id.as_deref(),
-        role: member.role,
-        last: case.given[member.agent].facts.log().map(|log| log.last),
-        time: case.given[member.agent].facts.details.raft.last_time.map(time_text),
-        raft_address: member.raft_address.as_deref(),
-        config_files: &case.given[member.agent].facts.details.config_files.read,
-    };
     let side = |side: &'a Side| SideRow {
         keep: side.keep.iter().map(|agent| case.given[*agent].label.as_str()).collect(),
         lost: &side.lost,
@@ -193,7 +182,7 @@ pub(crate) fn print<'a>(
             .map(|agent| case.given[agent].label.as_str())
             .collect(),
         restored: plan.restored,
-        agents: plan.agents.iter().map(agent).collect(),
+        agents: plan.agents.iter().map(|member| agent_row(case, member)).collect(),
         missing: &plan.missing,
         sides: answers.sides.iter().map(side).collect(),
         fallback,
@@ -212,6 +201,21 @@ pub(crate) fn print<'a>(
         undo: folders.map(|folder| folder.to_string_lossy().into()).collect(),
     };
     json::line(out, &row)
+}
+
+fn agent_row<'a>(case: &'a Case, member: &'a Member) -> AgentRow<'a> {
+    let facts = &case.given[member.agent].facts;
+    AgentRow {
+        agent: case.label(member),
+        name: &member.title,
+        address: member.address.as_deref(),
+        id: member.id.as_deref(),
+        role: member.role,
+        last: facts.log().map(|log| log.last),
+        time: facts.details.raft.last_time.map(time_text),
+        raft_address: member.raft_address.as_deref(),
+        config_files: &facts.details.config_files.read,
+    }
 }
 
 fn offer_row(offer: &Offer) -> OfferRow<'_> {

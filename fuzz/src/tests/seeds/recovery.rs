@@ -36,6 +36,7 @@ pub(crate) fn seeds() -> Seeds {
         unused_pages: 2,
         free_pages: Some(vec![2, 3]),
         has_other_bucket: true,
+        has_vote: false,
     };
     let first = Entry::configuration(1, 1, &[("a", "10.0.0.1:8300")]);
     let file = RaftDb { page_bytes: 1024, is_shuffled: false, term: 1 }.file_with([first], &extras);
