@@ -167,7 +167,10 @@ fn three_servers_are_together_in_five_seconds_however_many_clients_are_missing()
 
 #[test]
 fn a_server_still_finds_each_client() {
-    let mut site = Site::new(0, &[&cluster(3, 200), &cluster(3, 0)], 150..160);
+    let mut site = Site::new(0, &[&cluster(3, 200)], 150..160);
+    // The guard runs while they go missing. Otherwise it would leave them to the operator.
+    site.run(1);
+    (site.list.members, site.has_changed) = (cluster(3, 0), true);
     site.run(300);
     assert_eq!(site.list.members.alive().count(), 13);
 }

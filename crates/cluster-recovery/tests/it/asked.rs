@@ -39,6 +39,6 @@ impl Asked for Plan {
 
     fn fallback(&self) -> Option<Fallback> {
         let Some(Question::BackTo { fallback, .. }) = self.question() else { return None };
-        Some(fallback.clone())
+        Some(Fallback::clone(fallback))
     }
 }

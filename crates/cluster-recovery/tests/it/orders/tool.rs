@@ -111,12 +111,22 @@ impl World {
         let facts: Vec<_> = self.given().into_iter().map(facts).collect();
         let gone = (0..size).filter(|number| self.machines[*number].log.is_empty()).map(id);
         let lost: Vec<_> = gone.chain(further.iter().cloned()).collect();
+        let new_host = |number: usize| {
+            let machine = self.machines.get(number).filter(|it| it.is_given && it.host != number);
+            machine.map(|machine| machine.host)
+        };
+        // An exchange or a shift needs the ids and the names.
+        let is_chain = (0..size).filter_map(new_host).any(|host| new_host(host).is_some());
         let moved = |address: &str| {
-            let (number, port) = address.strip_prefix("10.0.0.")?.split_once(':')?;
-            let number: usize = number.parse().unwrap();
-            let machine =
-                self.machines.get(number).filter(|it| it.is_given && it.host != number)?;
-            Some(format!("10.0.0.{}:{port}", machine.host))
+            let (old, port) = address.split_once(':')?;
+            let means = |number: &usize| {
+                if is_chain {
+                    old == id(*number) || old == format!("@s{number}")
+                } else {
+                    old == format!("10.0.0.{number}")
+                }
+            };
+            Some(format!("10.0.0.{}:{port}", new_host((0..size).find(means)?)?))
         };
         let reach = |_, agents: &[Contacts<'_>]| vec![(0..agents.len()).collect(); agents.len()];
         let agents: Vec<_> = facts.iter().map(|facts| (facts.host.as_str(), facts)).collect();

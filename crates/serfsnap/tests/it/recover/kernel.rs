@@ -16,9 +16,10 @@ use crate::common::kernel::Case;
 use crate::common::nobody::NOBODY;
 use crate::common::{assert_code, copy_program, corpus, stderr, stdout};
 
-/// Two servers exchange their addresses, so a move that is done twice undoes itself.
+/// Two servers exchange their addresses, and one of them also has a node of another region.
 const RECOVER: &str = "./serfsnap recover --yes --assume-stopped --lost s3 \
-    --map 10.0.1.11=10.0.1.12 --map 10.0.1.12=10.0.1.11 s1 s2 s3";
+    --map 7832b7fc-e545-2983-f541-cfd3a9e9e92e=10.0.1.12 --map @other.eu=10.0.1.12 \
+    --map 158300b2-49f5-bcb0-8dd5-601448192885=10.0.1.11 s1 s2 s3";
 
 /// Needs each kind of step. The key is 16 bytes that the test makes.
 const OUTAGE: &str = r#"

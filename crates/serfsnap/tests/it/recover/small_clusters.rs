@@ -89,6 +89,10 @@ fn an_exchange_that_a_peers_file_has_followed_is_not_carried_out_again() {
     check_in(cluster.root(), &doctor, 2, &["If they have already moved"]);
     check_in(cluster.root(), "recover --yes --assume-stopped --any-order s1 s2", 0, &["Done"]);
     let done = for_chain(&check_in(cluster.root(), &doctor, 2, &[]), true).join(" ");
+    // The names also correct the WAN, whose old addresses no other file shows.
+    let plan = check_in(cluster.root(), &format!("doctor {done}"), 1, &["in the WAN"]);
+    assert!(!plan.contains("local.snapshot") && !plan.contains("peers.json with"), "{plan}");
+    check_in(cluster.root(), &format!("recover --yes --assume-stopped {done}"), 0, &["Done"]);
     check_in(cluster.root(), &format!("doctor {done}"), 0, &[]);
     cluster.start(&BOTH);
     cluster.assert_serves(&BOTH);

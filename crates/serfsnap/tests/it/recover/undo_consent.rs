@@ -40,8 +40,9 @@ fn every_plan_that_keeps_the_logs_asks_after_writes() {
     ];
     for (servers, flags, entries, writes) in cases {
         let site = Site::new(servers);
-        let own =
-            || Vec::from_iter(site.files().into_iter().filter(|it| it.0.starts_with(site.raft(0))));
+        let own = || -> Vec<_> {
+            site.files().into_iter().filter(|it| it.0.starts_with(site.raft(0))).collect()
+        };
         let before = own();
         site.recover(flags);
         site.boot(0, entries, 3);
@@ -119,10 +120,10 @@ fn only_an_old_log_that_can_erase_the_writes_of_other_machines_asks_before_a_sta
         let site = Site::new(servers);
         let before = site.summary();
         site.recover_by_facts(flags);
-        for at in 0..servers.len() {
+        for (at, asks) in asks.into_iter().enumerate().take(servers.len()) {
             site.on(at, || {
                 let mut undo = site.undo_line(at, 1);
-                if asks[at] {
+                if asks {
                     undo = offer(&site, &undo, &["other machines", "If no server has started"]);
                 }
                 check_in(site.root(), &undo, 0, &["Undone"]);

@@ -48,7 +48,7 @@ fn new_facts_lead_on_after_a_kill_on_one_machine_and_writes_on_the_others() {
         let mut kills = 0;
         for number in (0..).filter(|number| test_support::is_tried(*number)) {
             let site = Site::new(&outage.servers);
-            let line = format!("{RECOVER} {} {}", outage.flags, site.collect());
+            let line = format!("{RECOVER} {} {}", outage.flags, collect_earlier(&site));
             for at in [0, 2] {
                 site.on(at, || check_in(site.root(), &line, 0, &[]));
                 site.boot(at, outage.entries, outage.term);
@@ -137,6 +137,17 @@ fn a_server_that_has_run_after_a_killed_undo_keeps_its_writes() {
     check_in(site.root(), agreed, 2, &["entries 31 to 50"]);
     site.recover("--lost s2,s3");
     assert_eq!(last_index(&site.doctor("")["agents"][0]), 50);
+}
+
+/// Collects facts that are a minute old. Within one second, new facts of an unchanged server would equal them.
+fn collect_earlier(site: &Site) -> String {
+    let names = site.collect();
+    for path in names.split_whitespace().map(|name| site.root().join(name)) {
+        let mut facts: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+        facts["time"] = json!(facts["time"].as_u64().unwrap() - 60);
+        fs::write(path, facts.to_string()).unwrap();
+    }
+    names
 }
 
 /// Runs the tool, kills it after this number of renames, and returns whether it has come that far.

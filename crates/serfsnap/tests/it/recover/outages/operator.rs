@@ -125,7 +125,14 @@ impl Operator {
                 if !advice.refusal().contains("undo") || !list(&advice.0["undo"]).any(is_it) {
                     return Err(format!("doctor does not name the kept log in {path}"));
                 }
-                let (code, output) = run(site, &["recover", "--yes", "--undo"], &[path]);
+                let undo =
+                    |flags: &[String]| run(site, &["recover", "--yes", "--undo", &path], flags);
+                let (mut code, mut output) = undo(&[]);
+                // The condition of this offer is true: no server has started since.
+                if output.contains("\nIf no server has started since") {
+                    let consent = output.split_whitespace().last().unwrap().replace('\'', "");
+                    (code, output) = undo(&[consent]);
+                }
                 if code != 0 {
                     return Err(format!("the undo exits with {code}: {output}"));
                 }

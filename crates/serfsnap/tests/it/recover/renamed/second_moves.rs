@@ -130,9 +130,9 @@ fn a_new_port_after_an_earlier_move_of_its_host_is_offered_by_name() {
 fn no_random_map_moves_a_server_twice() {
     in_parallel(0..rounds(HISTORIES), 2, |seed| {
         let rng = &mut Rng::new(seed);
-        let size = [1, 2, 3, 3, 5][rng.index(5)];
-        let mut site = Site::new(size);
-        let mut draw = || rng.shuffled((1..=size + 3).collect::<Vec<_>>())[..size].to_vec();
+        let count = [1, 2, 3, 3, 5][rng.index(5)];
+        let mut site = Site::new(count);
+        let mut draw = || rng.shuffled((1..=count + 3).collect::<Vec<_>>())[..count].to_vec();
         let (last, new) = (draw(), draw());
         run_at(&mut site, &last);
         if rng.one_in(2) {

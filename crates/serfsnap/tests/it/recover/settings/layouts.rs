@@ -203,6 +203,9 @@ fn facts_are_compared_with_the_files_from_which_they_were_made() {
         site.on(1, "(cd /opt; serfsnap facts --config own) > s1.json", 0);
         let doctor = format!("serfsnap doctor {LOST} s1.json");
         assert!(site.on(1, &doctor, 1).contains("s1.north: /opt/own/nomad.hcl (by --config)\n"));
+        let plan: Value =
+            serde_json::from_str(&site.on(1, &format!("{doctor} --json"), 1)).unwrap();
+        assert_eq!(plan["agents"][0]["config_files"], serde_json::json!([OWN.0]));
         // Another path to the same settings is no change, and neither is a file without any that matter.
         site.on(1, &format!("cp -r /opt/own copy; {doctor} --config copy"), 1);
         site.on(1, &format!("echo 'log_level = \"info\"' > /opt/own/z.hcl; {doctor}"), 1);
