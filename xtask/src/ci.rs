@@ -4,13 +4,13 @@ mod head_start;
 mod run;
 
 use std::path::PathBuf;
-use std::process;
+use std::{env, process};
 
 use clap::builder::PossibleValuesParser;
 
 use self::Scope::{Full, Gate};
 use self::head_start::HeadStart;
-use crate::process::{cargo, root, run, run_in, rustup};
+use crate::process::{ALL_ROUNDS, cargo, root, run, run_in, rustup};
 use crate::skip::{is_strict, skip_missing};
 use crate::{
     Outcome, bench, crash, demo, dist, docker, fuzz, instructions, interop, newcomer, package,
@@ -25,10 +25,10 @@ pub(crate) struct Flags {
     /// Run only these steps.
     #[arg(value_name = "STEP", value_parser = PossibleValuesParser::new(steps().map(|step| step.name)))]
     names: Vec<String>,
-    /// Run all steps, as before a release.
+    /// Run all steps and all random cases, as before a release.
     #[arg(long, conflicts_with = "names")]
     full: bool,
-    /// The time for each fuzz target (default 10, and 30 with --full).
+    /// The time for each fuzz target (default 30).
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     seconds: Option<u64>,
     /// List the steps, and which of them are in the gate.
@@ -107,7 +107,14 @@ const BESIDE: &[Step] = &[
         name: "doc",
         scope: Gate,
         about: "the documentation builds, including private items",
-        run: doc,
+        run: |_| doc(&["--document-private-items"]),
+    },
+    // A link from a public to a private item is broken only there.
+    Step {
+        name: "public-doc",
+        scope: Full,
+        about: "the documentation builds without private items",
+        run: |_| doc(&[]),
     },
     Step {
         name: "windows",
@@ -133,7 +140,7 @@ const BESIDE: &[Step] = &[
         about: "the published crates install and embed outside the checkout",
         run: |_| package::package(false),
     },
-    Step { name: "fuzz", scope: Gate, about: "no fuzz target fails", run: fuzz_all },
+    Step { name: "fuzz", scope: Full, about: "no fuzz target fails", run: fuzz_all },
     Step {
         name: "oldest-rust",
         scope: Full,
@@ -142,7 +149,7 @@ const BESIDE: &[Step] = &[
     },
     Step {
         name: "platforms",
-        scope: Gate,
+        scope: Full,
         about: "the crates compile for macOS and FreeBSD, and the tests for macOS and Windows",
         run: |_| windows::platforms(),
     },
@@ -191,9 +198,6 @@ const MACHINERY: [&str; 4] = ["xtask", "snapshot-bench", "snapshot-interop", "te
 /// A target without an operating system, for which there is no std.
 const BARE_METAL: &str = "thumbv7m-none-eabi";
 
-/// Time per fuzz target in the gate: enough to replay the corpus and to find shallow faults.
-const GATE_FUZZ_SECONDS: u64 = 10;
-
 /// A set of steps. Each includes the one before it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scope {
@@ -213,6 +217,8 @@ struct Step {
 
 struct Options {
     fuzz_seconds: u64,
+    /// Whether the tests draw all their random cases.
+    is_full: bool,
     /// The file to which tests and tasks write their skips.
     skip_log: PathBuf,
     /// Whether a skip that is not expected fails its step.
@@ -246,8 +252,8 @@ pub(crate) fn ci(flags: &Flags) -> Outcome {
 
 impl Flags {
     fn options(&self, skip_log: PathBuf) -> Options {
-        let default = if self.full { fuzz::SECONDS } else { GATE_FUZZ_SECONDS };
-        Options { fuzz_seconds: self.seconds.unwrap_or(default), skip_log, is_strict: is_strict() }
+        let fuzz_seconds = self.seconds.unwrap_or(fuzz::SECONDS);
+        Options { fuzz_seconds, is_full: self.full, skip_log, is_strict: is_strict() }
     }
 
     fn choose(&self, steps: &'static [Step]) -> Vec<&'static Step> {
@@ -263,8 +269,9 @@ impl Flags {
         if !self.names.is_empty() {
             return Ok(Vec::new());
         }
-        let mut builds = vec![fuzz::build(), crash::build_quickly("model")?];
+        let mut builds = vec![crash::build_quickly("model")?];
         if self.full {
+            builds.push(fuzz::build());
             builds.extend(dist::builds()?);
         }
         Ok(builds)
@@ -284,8 +291,13 @@ fn clippy(_: &Options) -> Outcome {
     run(cargo(workspace).args(deny_warnings))
 }
 
-fn test(_: &Options) -> Outcome {
-    run(&mut cargo(readme::commands()?.test.iter().map(String::as_str)))
+fn test(options: &Options) -> Outcome {
+    let mut test = cargo(readme::commands()?.test.iter().map(String::as_str));
+    if !options.is_full {
+        // As for a user, who may set the variable.
+        test.env(ALL_ROUNDS, env::var_os(ALL_ROUNDS).unwrap_or_else(|| "0".into()));
+    }
+    run(&mut test)
 }
 
 /// Not part of plain `cargo test`, because these crates are not the product.
@@ -332,13 +344,9 @@ fn mutants(_: &Options) -> Outcome {
     crash::run_quickly("mutants")
 }
 
-fn doc(_: &Options) -> Outcome {
-    let workspace = ["doc", "--workspace", "--no-deps", "--all-features"];
-    let deny_warnings =
-        |command: &mut process::Command| run(command.env("RUSTDOCFLAGS", "-D warnings"));
-    // First without private items: a link from a public to a private item is broken only there.
-    deny_warnings(&mut cargo(workspace))?;
-    deny_warnings(cargo(workspace).arg("--document-private-items"))
+fn doc(flags: &[&str]) -> Outcome {
+    let mut doc = cargo(["doc", "--workspace", "--no-deps", "--all-features"]);
+    run(doc.args(flags).env("RUSTDOCFLAGS", "-D warnings"))
 }
 
 fn bare_metal(_: &Options) -> Outcome {
@@ -411,14 +419,14 @@ mod tests {
     }
 
     #[test]
-    fn the_gate_is_short_and_every_step_runs_with_full_or_by_name() {
-        let gate = "fmt tidy clippy test machinery agent tour released deny doc fuzz platforms model interop bare-metal";
+    fn every_step_runs_with_full_or_by_name() {
+        let gate =
+            "fmt tidy clippy test machinery agent tour released deny doc model interop bare-metal";
         let all = steps().map(|step| step.name).collect::<Vec<_>>().join(" ");
-        check("", gate, 10, false);
-        check("--seconds 5", gate, 5, false);
+        check("", gate, 30, false);
         check("--full", &all, 30, true);
         check("--seconds 5 --full", &all, 5, true);
-        check("soak fmt", "fmt soak", 10, false);
+        check("soak fmt", "fmt soak", 30, false);
         for bad in ["--full fmt", "--ful", "pray"] {
             assert!(parse(&format!("ci {bad}")).is_none(), "{bad}");
         }

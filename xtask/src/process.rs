@@ -17,13 +17,15 @@ pub(crate) fn root() -> PathBuf {
     package.parent().map_or_else(|| package.clone(), Path::to_path_buf)
 }
 
+/// The variable without which tests draw only a tenth of their random cases.
+pub(crate) const ALL_ROUNDS: &str = "SERFSNAP_ALL_ROUNDS";
+
 /// Returns a `cargo` command with these arguments.
 pub(crate) fn cargo<'a>(arguments: impl IntoIterator<Item = &'a str>) -> Command {
     let mut command = Command::new("cargo");
     command.args(arguments);
     if command.get_args().next().is_some_and(|first| first == "test") {
-        // Without it, tests draw only a tenth of their random cases.
-        command.env("SERFSNAP_ALL_ROUNDS", "1");
+        command.env(ALL_ROUNDS, "1");
     }
     // `cargo run` has set these for xtask. The build of ring, and of all that uses it, is repeated if they differ from
     // those of the user's shell.

@@ -5,8 +5,9 @@ use std::ffi::OsStr;
 use std::io::Read;
 use std::process::{Child, Command, ExitStatus, Output};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
-use crate::{REQUIRE_PROGRAMS, SKIP_LOG, TIMEOUT, holds_within, wait_until, watch};
+use crate::{REQUIRE_PROGRAMS, SKIP_LOG, holds_within, wait_until, watch};
 
 /// The only variables that a child inherits. Others may change its output, or name a real cluster and its token.
 ///
@@ -59,6 +60,12 @@ impl Drop for KillOnDrop {
     }
 }
 
+/// Limits the wait for the exit of a process.
+///
+/// The process may still have work to do, whose time depends on the machine and on the tests beside it. So this limit
+/// only ends a process that hangs, and does that before the watchdog ends the test program.
+const WORK: Duration = Duration::from_secs(540);
+
 /// Returns a command whose process starts with default signal handling, and calls [`watch`].
 ///
 /// The process has a fixed locale, and inherits only a few variables, such as `PATH` and `TMPDIR`. The caller may set others.
@@ -83,11 +90,11 @@ pub fn this_program() -> Command {
     command(env::current_exe().unwrap())
 }
 
-/// Closes the input of a process and waits until it exits. Kills it and panics after [`TIMEOUT`].
+/// Closes the input of a process and waits until it exits. Kills it and panics after [`WORK`].
 #[track_caller]
 pub fn wait_for_exit(child: &mut Child) -> ExitStatus {
     drop(child.stdin.take());
-    let has_exited = holds_within(TIMEOUT, || child.try_wait().unwrap().is_some());
+    let has_exited = holds_within(WORK, || child.try_wait().unwrap().is_some());
     if !has_exited {
         child.kill().unwrap();
     }

@@ -14,20 +14,20 @@ pub fn number<N: std::str::FromStr>(variable: &str) -> Option<N> {
     Some(text.parse().unwrap_or_else(|_| panic!("{variable} is no number: {text}")))
 }
 
-/// Returns how many random cases a test draws: `all` in the gate, and a tenth of them in plain `cargo test`.
+/// Returns how many random cases a test draws: `all` with `SERFSNAP_ALL_ROUNDS=1`, and otherwise a tenth of them.
 pub fn rounds<N: From<u16>>(all: u16) -> N {
     N::from(if wants_all() { all } else { all.div_ceil(10) })
 }
 
 /// Returns whether a test that enumerates the moments of a crash, or the errors of a call, tries the one with this
-/// number: each in the gate, and every fifth in plain `cargo test`.
+/// number: each with `SERFSNAP_ALL_ROUNDS=1`, and otherwise every fifth.
 ///
 /// Never use this for cases that were written by hand, each of which has its own reason.
 pub fn is_tried(number: impl TryInto<u64>) -> bool {
     wants_all() || number.try_into().is_ok_and(|number| number % 5 == 0)
 }
 
-/// The tasks set this variable.
+/// `cargo xtask ci --full` sets this variable, and so do the tasks that run single tests.
 fn wants_all() -> bool {
     number::<u8>("SERFSNAP_ALL_ROUNDS").is_some_and(|value| value > 0)
 }

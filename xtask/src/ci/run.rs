@@ -192,7 +192,7 @@ mod tests {
         let good = step(|_| Ok(()));
         let bad = step(|_| Err("why".into()));
         let (_directory, skip_log) = test_support::temporary("skips");
-        let options = Options { fuzz_seconds: 1, skip_log, is_strict: true };
+        let options = Options { fuzz_seconds: 1, is_full: false, skip_log, is_strict: true };
         let done = in_order(&[&good, &bad, &good], &options);
         assert_eq!(done.iter().map(Option::is_some).collect::<Vec<_>>(), [true, true, false]);
         let error = run(&[&bad], &[&good, &good], &options).unwrap_err();
@@ -204,7 +204,7 @@ mod tests {
         let skips = step(|options| Ok(fs::write(&options.skip_log, "a::b needs root\n")?));
         let steps = [&skips, &step(|_| Ok(()))];
         let (_directory, skip_log) = test_support::temporary("skips");
-        let mut options = Options { fuzz_seconds: 1, skip_log, is_strict: false };
+        let mut options = Options { fuzz_seconds: 1, is_full: false, skip_log, is_strict: false };
         let text = summary(&steps, &in_order(&steps, &options));
         assert!(text.starts_with("fmt           SKIPS"), "{text}");
         assert!(

@@ -16,7 +16,7 @@ use self::raft::{VERSIONS, end, members, subsets, voters};
 use self::world::{Entry, MAX_TERM, Machine, Peer, World};
 use crate::asked::Asked;
 
-/// The number of clusters in the gate. `ORDERS_RUNS` sets another one.
+/// The number of clusters with all rounds. `ORDERS_RUNS` sets another one.
 const RUNS: u16 = 4000;
 
 #[test]

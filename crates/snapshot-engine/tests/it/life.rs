@@ -203,7 +203,7 @@ fn heal(driver: &mut Driver) {
     driver.assert_settled();
 }
 
-/// Number of histories in the gate. Set `PROPTEST_CASES` for more.
+/// Number of histories with all rounds. Set `PROPTEST_CASES` for more.
 const CASES: u16 = 200;
 
 fn config() -> ProptestConfig {

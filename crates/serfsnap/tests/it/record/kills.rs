@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 const LEVELS: [&str; 3] = ["always", "interval", "os"];
 
-/// Number of kills in the gate; the environment variable `KILLS` overrides it. Each level gets a third.
+/// Number of kills with all rounds; the environment variable `KILLS` overrides it. Each level gets a third.
 const KILLS: u16 = 150;
 
 /// The variable that repeats a run as far as the scheduling allows.

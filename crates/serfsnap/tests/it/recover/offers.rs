@@ -14,7 +14,7 @@ use super::stored_plans::as_current;
 use crate::common::offers::{End, NO_PLAN, Place, follow_all, places};
 use crate::common::{serfsnap, stderr, stdout};
 
-/// The number of clusters in the gate. `OFFERS_RUNS` sets another one.
+/// The number of clusters with all rounds. `OFFERS_RUNS` sets another one.
 const RUNS: u16 = 600;
 
 /// The steps by hand with which a refusal may end, because the facts allow no safe plan.

@@ -27,7 +27,7 @@ const CALLS: [(&str, &[&str]); 6] = [
 /// Which calls of a thread fail; `+` means that call and all later ones.
 const WHEN: [&str; 6] = ["1", "2", "3", "1+", "2+", "3+"];
 
-/// Number of random faults in the gate, half of them in each test; the environment variable `FAULTS` overrides it.
+/// Number of random faults with all rounds, half of them in each test; the environment variable `FAULTS` overrides it.
 const FAULTS: u16 = 120;
 
 /// Number of events that are sent together; the test checks the recorder after each round.

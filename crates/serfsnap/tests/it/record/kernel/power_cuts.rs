@@ -29,7 +29,7 @@ pub(crate) const PROGRAMS: &[&str] = &["mkfs.ext4", "umount", "sync", "perl"];
 const SHUTDOWN: &str = "open(my $at, '<', $ARGV[0]) or die \"open: $!\"; my $flags = pack('L', $ARGV[1]); <STDIN>; \
                         ioctl($at, 0x8004587d, $flags) or die \"ioctl: $!\";";
 
-/// Number of power cuts at random moments in the gate; `CUTS` overrides it.
+/// Number of power cuts at random moments with all rounds; `CUTS` overrides it.
 const DEFAULT_CUTS: u16 = 24;
 
 /// What happens to the journal at a power cut.

@@ -6,9 +6,9 @@ use test_support::{Rng, in_parallel, rounds};
 use super::ageing::Life;
 use super::site::{Site, configure_host_name, named};
 
-/// The number of random histories in the gate.
+/// The number of random histories with all rounds.
 const HISTORIES: u16 = 400;
-/// The number of old clusters in the gate, each of which is judged up to ten times.
+/// The number of old clusters with all rounds, each of which is judged up to ten times.
 const OLD_HISTORIES: u16 = 150;
 
 /// Lets two or more servers return with new names up to three times. A kill loses the last lines of some logs.

@@ -10,7 +10,7 @@ use super::site::{Site, flags_of, host, named};
 use crate::common::check_in;
 use crate::common::offers::offered_if;
 
-/// The number of random moves in the gate.
+/// The number of random moves with all rounds.
 const HISTORIES: u16 = 60;
 
 /// Lets the servers run at these hosts. An agent deletes its `peers.json` at the start.
