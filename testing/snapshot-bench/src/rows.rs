@@ -9,6 +9,7 @@ mod missing;
 mod open;
 mod record;
 mod replay;
+mod survival;
 
 pub(crate) use self::guard::has_namespaces;
 use crate::Outcome;
@@ -48,6 +49,7 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "open", needs: Needs::Serf, run: open::open },
     Row { name: "record", needs: Needs::Serf, run: record::burst },
     Row { name: "joins", needs: Needs::Serf, run: record::joins },
+    Row { name: "survival", needs: Needs::Serf, run: survival::survival },
     Row { name: "databases", needs: Needs::Databases, run: record::databases },
     Row { name: "record-memory", needs: Needs::Nothing, run: record::memory },
     Row { name: "record-latency", needs: Needs::Nothing, run: record::latency },

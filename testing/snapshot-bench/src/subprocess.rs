@@ -54,7 +54,14 @@ impl Figures {
 
 /// Runs a measurement of the snapshot crates in a new process.
 pub(crate) fn run(work: &str, arguments: &[&dyn AsRef<OsStr>]) -> Outcome<Figures> {
-    Figures::of(Command::new(env::current_exe()?).args(["alone", work]).args(arguments))
+    Figures::of(&mut command(work, arguments)?)
+}
+
+/// Returns the command of such a process.
+pub(crate) fn command(work: &str, arguments: &[&dyn AsRef<OsStr>]) -> Outcome<Command> {
+    let mut command = Command::new(env::current_exe()?);
+    command.args(["alone", work]).args(arguments);
+    Ok(command)
 }
 
 /// Handles `snapshot-bench alone …`, the command line of the new process.
@@ -68,6 +75,7 @@ pub(crate) fn handle(arguments: &[&str]) -> Outcome {
         ["rewrite", log, plain] => rewrite(log, plain),
         ["record", events, log, at_a_time] => record::burst(events, log, at_a_time.parse()?),
         ["joins", events, log] => record::joins(events, log),
+        ["paced", pause_ms, log] => record::paced(pause_ms.parse()?, log),
         ["load", rate, seconds, log] => record::load(rate.parse()?, seconds.parse()?, log),
         ["store", kind, events, path] => stores::store(kind, events, path),
         ["names", names, log] => record::names(names.parse()?, log),

@@ -27,6 +27,7 @@ const writeBuffer = 4096
 //	judge measure replay FILE TIMES    mean time to open and read FILE, and the peak memory of the process
 //	judge measure burst EVENTS FILE    records the lines of EVENTS as events without a pause, and counts those in FILE
 //	judge measure joins EVENTS FILE    records the joins of EVENTS, 1,000 in each event, until all are synced
+//	judge measure paced MS FILE        records a join each MS milliseconds until its input ends; the name has the time
 func measure(arguments []string) error {
 	switch {
 	case len(arguments) == 3 && arguments[0] == "replay":
@@ -39,8 +40,14 @@ func measure(arguments []string) error {
 		return measureBurst(arguments[1], arguments[2])
 	case len(arguments) == 3 && arguments[0] == "joins":
 		return measureJoins(arguments[1], arguments[2])
+	case len(arguments) == 3 && arguments[0] == "paced":
+		pause, err := strconv.Atoi(arguments[1])
+		if err != nil {
+			return err
+		}
+		return recordPaced(time.Duration(pause)*time.Millisecond, arguments[2])
 	}
-	return errors.New("usage: judge measure replay FILE TIMES, or judge measure burst|joins EVENTS FILE")
+	return errors.New("usage: judge measure replay FILE TIMES, or judge measure burst|joins EVENTS FILE, or judge measure paced MS FILE")
 }
 
 func measureReplay(path string, times int) error {
@@ -139,6 +146,24 @@ func measureJoins(source, path string) error {
 	}
 	fmt.Printf("seconds %.9f\nkept %d\n", took.Seconds(), bytes.Count(file, []byte("alive: ")))
 	return nil
+}
+
+// recordPaced names each node after the Unix time of its join, in nanoseconds, for a process that watches the file.
+func recordPaced(pause time.Duration, path string) error {
+	in, _, err := open(path, make(chan struct{}))
+	if err != nil {
+		return err
+	}
+	go func() {
+		for {
+			time.Sleep(pause)
+			member := serf.Member{Addr: net.IPv4(10, 0, 0, 1), Port: 7946}
+			member.Name = strconv.FormatInt(time.Now().UnixNano(), 10)
+			in <- serf.MemberEvent{Type: serf.EventMemberJoin, Members: []serf.Member{member}}
+		}
+	}()
+	_, err = io.Copy(io.Discard, os.Stdin)
+	return err
 }
 
 // open starts the library like an agent, but without compaction, which is not measured here.

@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use snapshot_bench::{Names, member_event};
 use snapshot_engine::{Mode, Replay};
@@ -65,6 +65,18 @@ pub(super) fn joins(events: &str, log: &str) -> Outcome {
     println!("seconds {:.9}", start.elapsed().as_secs_f64());
     println!("kept {}", lines.len() - wrong_nodes(&lines, log)?);
     Ok(())
+}
+
+/// Records a join after each pause, until the input ends. Its name is the Unix time in nanoseconds.
+pub(super) fn paced(pause_ms: u64, log: &str) -> Outcome {
+    let (snapshotter, _) = Options::new().open(log)?;
+    let input = thread::spawn(|| io::copy(&mut io::stdin(), &mut io::sink()));
+    while !input.is_finished() {
+        test_support::pause(Duration::from_millis(pause_ms));
+        let name = SystemTime::UNIX_EPOCH.elapsed()?.as_nanos().to_string();
+        snapshotter.record(Event::MemberJoin(Member::new(name.as_bytes(), ADDR)?));
+    }
+    Ok(snapshotter.close().wait(TIME_LIMIT)?)
 }
 
 /// Records `rate` changes a second among 100 nodes, and prints the cost for the library's writer and for the disk.
