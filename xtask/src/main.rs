@@ -40,7 +40,7 @@ use command::Outcome;
 enum Task {
     /// Show what the project does on real files.
     ///
-    /// Fails if the output differs from xtask/tour.md or the README, apart from dates and times.
+    /// Fails if the output differs from xtask/tour.md or the tool's README, apart from dates and times.
     Tour(Bless),
     Bench(bench::Flags),
     Ci(ci::Flags),
@@ -93,7 +93,7 @@ enum Task {
     /// Run a program on every edge case of the corpus and compare its output with what Serf recovers.
     ///
     /// Runs `COMMAND… --rejoin-after-leave=BOOL FILE`, which must print one JSON object as described in
-    /// docs/COMPATIBILITY.md.
+    /// testing/snapshot-interop/README.md.
     Judge {
         /// The program and its arguments (default: serfsnap).
         #[arg(trailing_var_arg = true)]

@@ -1,4 +1,5 @@
-//! Runs the commands of the README as a user without privileges, on a desktop, in paths that a shell would split.
+//! Runs the commands of the project's README and of the tool's as a user without privileges, on a desktop, in paths
+//! that a shell would split.
 
 mod desktop;
 

@@ -1,4 +1,4 @@
-//! Reads the commands and outputs that README.md and xtask/tour.md show, so that continuous integration can check them.
+//! Reads the commands and outputs that the READMEs and xtask/tour.md show, so that continuous integration can check them.
 
 use std::env;
 use std::fs;
@@ -7,37 +7,31 @@ use std::ops::Range;
 use crate::Outcome;
 use crate::process::root;
 
-/// The first four `cargo` lines in the README's code fences.
+const README: &str = "README.md";
+/// The README of the command-line tool.
+pub(crate) const TOOL_README: &str = "crates/serfsnap/README.md";
+
+/// The arguments of the first two `cargo` lines in the code fences of the project's README, and of the tool's.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Commands {
-    /// The arguments of the first command, which shows the library.
+    /// The project's first command, which shows the library.
     pub(crate) quickstart: Vec<String>,
-    /// The arguments of the second command, which tests the project.
+    /// The project's second command, which runs the tests.
     pub(crate) test: Vec<String>,
-    /// The arguments of the third command, which installs the tool.
+    /// The tool's first command, which installs it.
     pub(crate) install: Vec<String>,
-    /// The arguments of the fourth command, which shows the tool.
+    /// The tool's second command, which shows it.
     pub(crate) tour: Vec<String>,
 }
 
-/// Reads the commands from README.md.
+/// Reads the commands from the two READMEs.
 pub(crate) fn commands() -> Outcome<Commands> {
-    parse(&read(README)?)
+    parse(&read(README)?, &read(TOOL_README)?)
 }
 
 /// Returns whether the environment asks to write outputs to the pages, as it does for golden files.
 pub(crate) fn updates_golden() -> bool {
     env::var_os("UPDATE_GOLDEN").is_some()
-}
-
-/// Compares the output of `cargo xtask NAME` with the README, like [`compare_with`].
-pub(crate) fn compare(
-    name: &str,
-    output: &str,
-    shape: impl Fn(&str) -> String,
-    bless: bool,
-) -> Outcome {
-    compare_with(README, name, output, shape, bless)
 }
 
 /// Compares an output of `cargo xtask NAME` with the code fence after `<!-- NAME -->` on a page, or writes it there if
@@ -67,8 +61,6 @@ pub(crate) fn compare_with(
     Err(format!("the output differs from {path}; `cargo xtask {name} --bless` updates it").into())
 }
 
-const README: &str = "README.md";
-
 fn read(path: &str) -> Outcome<String> {
     Ok(fs::read_to_string(root().join(path))
         .map_err(|error| format!("{path} cannot be read: {error}"))?)
@@ -96,34 +88,40 @@ fn difference(shown: &str, output: &str) -> String {
     only_here(shown, "- ") + &only_here(output, "+ ")
 }
 
-fn parse(readme: &str) -> Outcome<Commands> {
-    let mut lines = fenced_lines(readme).filter_map(|line| line.strip_prefix("cargo "));
-    let quickstart = next_command(&mut lines, "first", "run -p quickstart")?;
-    let test = next_command(&mut lines, "second", "test")?;
-    let install = next_command(&mut lines, "third", "install")?;
-    let tour = next_command(&mut lines, "fourth", "xtask tour")?;
+fn parse(readme: &str, tool_readme: &str) -> Outcome<Commands> {
+    let mut lines = cargo_lines(readme);
+    let quickstart = next_command(&mut lines, README, "first", "run -p quickstart")?;
+    let test = next_command(&mut lines, README, "second", "test")?;
+    let mut lines = cargo_lines(tool_readme);
+    let install = next_command(&mut lines, TOOL_README, "first", "install")?;
+    let tour = next_command(&mut lines, TOOL_README, "second", "xtask tour")?;
     Ok(Commands { quickstart, test, install, tour })
 }
 
-/// Takes the next command and checks that it is the expected one.
+/// Returns the arguments of each `cargo` line in a code fence.
+fn cargo_lines(markdown: &str) -> impl Iterator<Item = &str> {
+    fenced_lines(markdown).filter_map(|line| line.strip_prefix("cargo "))
+}
+
+/// Takes the next command of the page at `path`, and checks that it is the expected one.
 fn next_command<'a>(
     lines: &mut impl Iterator<Item = &'a str>,
+    path: &str,
     which: &str,
     expected: &str,
 ) -> Outcome<Vec<String>> {
     let line = lines
         .next()
-        .ok_or_else(|| format!("README.md shows no {which} `cargo` line in a code fence"))?;
+        .ok_or_else(|| format!("{path} shows no {which} `cargo` line in a code fence"))?;
     // Removes a shell comment.
     let line = line.split(" #").next().unwrap_or(line).trim();
     if line != expected && !line.starts_with(&format!("{expected} ")) {
-        return Err(format!(
-            "README.md's {which} command is `cargo {line}`, not `cargo {expected}`"
-        )
-        .into());
+        return Err(
+            format!("{path}'s {which} command is `cargo {line}`, not `cargo {expected}`").into()
+        );
     }
     if line.contains(|c: char| "|&;<>()$`\\\"'*?{}".contains(c)) {
-        return Err(format!("README.md's `cargo {line}` needs a shell, but none is used").into());
+        return Err(format!("{path}'s `cargo {line}` needs a shell, but none is used").into());
     }
     Ok(line.split_whitespace().map(str::to_owned).collect())
 }
@@ -145,14 +143,15 @@ mod tests {
     use super::{Commands, difference, find_block, parse};
 
     #[test]
-    fn the_first_four_cargo_lines_are_taken() {
-        let readme = "Try `cargo run`.\n\n```sh\ncargo run -p quickstart\ncargo test --quiet\n```\ncargo build\n\
-                      ```\ncargo install x\n$ cargo xtask tour  # a minute\ncargo bench\n```\n";
+    fn the_first_two_cargo_lines_of_each_readme_are_taken() {
+        let readme = "Try `cargo run`.\n\n```sh\ncargo run -p quickstart\n```\ncargo build\n\
+                      ```\ncargo test --quiet\ncargo doc\n```\n";
+        let tool = "```\ncargo install x\n$ cargo xtask tour  # a minute\ncargo bench\n```\n";
         let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
         let [quickstart, test, install, tour] =
             ["run -p quickstart", "test --quiet", "install x", "xtask tour"].map(words);
         let expect = Commands { quickstart, test, install, tour };
-        assert_eq!(parse(readme).unwrap(), expect);
+        assert_eq!(parse(readme, tool).unwrap(), expect);
     }
 
     #[test]
@@ -160,15 +159,27 @@ mod tests {
         for (readme, message) in [
             ("", "shows no first"),
             ("```\ncargo run -p quickstart\n```\n", "shows no second"),
-            ("```\ncargo run -p quickstart\ncargo test\n```\n", "shows no third"),
-            ("```\ncargo run -p quickstart\ncargo test\ncargo install x\n```\n", "no fourth"),
             ("cargo run -p quickstart\ncargo test\n", "shows no first"),
             ("```\ncargo install x\ncargo test\n```\n", "first command is `cargo install x`"),
             ("```\ncargo run -p quickstarter\n```\n", "`cargo run -p quickstarter`"),
             ("```\ncargo run -p quickstart | head\n```\n", "needs a shell"),
         ] {
-            let error = parse(readme).unwrap_err().to_string();
+            let error = parse(readme, "").unwrap_err().to_string();
+            assert!(error.starts_with("README.md"), "{readme:?} gave {error:?}");
             assert!(error.contains(message), "{readme:?} gave {error:?}");
+        }
+    }
+
+    #[test]
+    fn a_readme_of_the_tool_with_other_commands_is_refused() {
+        let readme = "```\ncargo run -p quickstart\ncargo test\n```\n";
+        for (tool, message) in [
+            ("", "serfsnap/README.md shows no first"),
+            ("```\ncargo install x\n```\n", "serfsnap/README.md shows no second"),
+            ("```\ncargo xtask tour\n```\n", "first command is `cargo xtask tour`"),
+        ] {
+            let error = parse(readme, tool).unwrap_err().to_string();
+            assert!(error.contains(message), "{tool:?} gave {error:?}");
         }
     }
 

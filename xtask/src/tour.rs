@@ -1,4 +1,5 @@
-//! Shows what the project does on real files, in a few seconds, and compares the output with xtask/tour.md and the README.
+//! Shows what the project does on real files, in a few seconds, and compares the output with xtask/tour.md and the
+//! tool's README.
 
 use std::env;
 use std::fs;
@@ -12,7 +13,7 @@ use std::time::{Duration, Instant};
 use crate::process::{build_serfsnap, root};
 use crate::{Outcome, readme};
 
-/// The page with the whole output; the README shows only its beginning.
+/// The page with the whole output; the tool's README shows only its beginning.
 const PAGE: &str = "xtask/tour.md";
 /// Data directories of three Nomad servers that were stopped together.
 const NOMAD: &str = "corpus/nomad-servers";
@@ -45,7 +46,8 @@ pub(crate) fn tour(bless: bool) -> Outcome {
     tour.kill_while_idle()?;
     let output = without_plan_ids(&without_times(&tour.output));
     readme::compare_with(PAGE, "tour", &output, str::to_owned, bless)?;
-    readme::compare("tour", &without_plan_ids(&sample), str::to_owned, bless)
+    let sample = without_plan_ids(&sample);
+    readme::compare_with(readme::TOOL_README, "tour", &sample, str::to_owned, bless)
 }
 
 /// Runs the commands of the tour and collects their output.

@@ -9,8 +9,6 @@ use super::outside::{Outside, output_in};
 use crate::process::root;
 use crate::{Outcome, readme};
 
-/// Shows the output of `fleet`.
-const README: &str = "crates/serfsnap/README.md";
 /// Three Serf agents that were shut down one by one, and the names of their files in the README.
 const FILES: [(&str, &str); 3] = [
     ("60-q1-sequential-shutdown.snap", "q1.snapshot"),
@@ -40,7 +38,7 @@ pub(super) fn check(outside: &Outside, installed: &Path, bless: bool) -> Outcome
     expect(&checked, "act     q3.snapshot: clean; isolated: knows no peers")?;
     let mut shown = format!("$ serfsnap fleet {}\n", names.join(" "));
     shown.write_str(&serfsnap(&[&["fleet"], &names[..]].concat(), 1)?)?;
-    readme::compare_with(README, "package", &shown, str::to_owned, bless)?;
+    readme::compare_with(readme::TOOL_README, "package", &shown, str::to_owned, bless)?;
     println!("the installed tool prints the expected results");
     Ok(())
 }

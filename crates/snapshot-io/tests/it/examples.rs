@@ -234,15 +234,22 @@ fn the_readme_shows_the_example() {
 }
 
 #[test]
-fn the_readme_begins_with_a_real_snapshot_and_the_present_version() {
+fn the_readme_has_a_real_snapshot_and_the_present_version() {
     let (readme, shown) = (read("../../README.md"), readme_block("snapshot"));
     let real = read("../../corpus/72-c1-consul-lan-autopilot-removed-s4.snap");
     assert!(shown.lines().count() >= 3 && real.contains(&shown), "{shown}");
-    let first_screen: String = readme.split_inclusive('\n').take(40).collect();
-    let version = concat!("version ", env!("CARGO_PKG_VERSION"));
-    for part in [&shown, version, "\ncargo run -p quickstart ", "\ncargo test "] {
-        assert!(first_screen.contains(part), "the first 40 lines lack {part}");
+    assert!(readme.contains(concat!("version ", env!("CARGO_PKG_VERSION"))));
+}
+
+#[test]
+fn the_readme_is_short_and_begins_with_the_commands_and_the_program() {
+    let readme = read("../../README.md");
+    let first_screen: String = readme.split_inclusive('\n').take(25).collect();
+    for part in ["\ncargo run -p quickstart ", "\ncargo test ", "\nfn main() "] {
+        assert!(first_screen.contains(part), "the first 25 lines lack {part}");
     }
+    let words = readme.split_whitespace().count();
+    assert!(words <= 900, "{words} words");
 }
 
 #[test]
