@@ -1,4 +1,4 @@
-//! All that Serf's `snapshot.go` does, in the order of an agent's life; `docs/FROM_SERF.md` has the table.
+//! All that Serf's `snapshot.go` does, in the order of an agent's life; `docs/COMPATIBILITY.md` has the table.
 //!
 //! `cargo run -p snapshot-io --example snapshotter`
 

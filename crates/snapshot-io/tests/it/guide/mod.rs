@@ -184,7 +184,7 @@ fn each_name_of_serf_has_a_link_and_an_alias() {
     let sources: String = files.iter().map(|file| fs::read_to_string(file).unwrap()).collect();
     let aliases: String =
         sources.split("#[doc(alias").skip(1).map(|rest| rest.split(']').next().unwrap()).collect();
-    let page = fs::read_to_string(root().join("docs/FROM_SERF.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/COMPATIBILITY.md")).unwrap();
     let rows: Vec<_> = page.lines().filter(|line| line.starts_with("| [`")).collect();
     assert!(rows.len() > 25);
     assert!(!page.contains("\n| `"), "a row has no link to Serf");
