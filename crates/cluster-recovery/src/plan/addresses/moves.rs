@@ -16,7 +16,7 @@ use std::net::IpAddr;
 
 use super::super::Refusal;
 use super::super::draft::Draft;
-use super::traces::{Place, Traces};
+use super::traces::{Place, Traces, planned};
 use crate::facts::{at_host_of, host_of};
 use crate::log::Server;
 
@@ -161,9 +161,17 @@ impl<'t> Moves<'t> {
                 || [traces.recorded.host(), traces.configured.host()]
                     .contains(&Some(host_of(address)))
         };
-        self.settled.iter().any(|(other, place)| {
+        let has_moved = self.settled.iter().any(|(other, place)| {
             *other != at && leads_to(draft, address, place) && was_there(*other)
-        })
+        });
+        // A plan can erase the last trace of where a server was. The agent's own configuration then shows that it stays.
+        let was_planned = |(other, traces): (usize, &Traces)| {
+            other != at
+                && planned(draft, other).is_some()
+                && leads_to(draft, address, &traces.recorded)
+        };
+        let stays = self.traces[at].configured.host() == Some(host_of(address));
+        has_moved || (stays && self.traces.iter().enumerate().any(was_planned))
     }
 }
 

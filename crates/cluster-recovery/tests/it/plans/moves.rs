@@ -143,3 +143,19 @@ fn a_removed_server_whose_address_another_one_has_is_left_out() {
     shifted.check("!leave out the removed server, name its id with --lost");
     check_hosts(&shifted.without(&[1]).lost(&[&id(1)]), &[1, 2]);
 }
+
+#[test]
+fn an_entry_that_a_plan_has_followed_does_not_move_the_server_that_took_the_old_address() {
+    // Raft has never had the id of s2 at 10.0.1.1, where it ran. A plan has since put it at 10.0.1.2.
+    let recovered = cluster(Nomad, 2)
+        .wiped(&[1])
+        .with(&[2], |facts| facts.peers_file = Some(PeersFile::Planned(servers(&[2]))))
+        .with(&[1, 2], |facts| {
+            let own = facts.host[1..].parse().unwrap();
+            config(facts).rpc_address = Some(servers(&[own]).remove(0).address);
+            config(facts).gossip_address = Some(node(own).address);
+            (facts.product, facts.keyring) = (Some(Nomad), keys(&["a"]));
+            (facts.gossip.owner, facts.gossip.alive) = (Some(node(own)), vec![node(3 - own)]);
+        });
+    check_hosts(&recovered.lost(&["s1"]).map(&[(1, 2)]), &[1, 2]);
+}
