@@ -123,7 +123,7 @@ impl Client {
 
     /// Lets the server join the pool of the server at this gossip address.
     ///
-    /// The source of Nomad 2.0 announces that 2.1 will require `agent:write`. Earlier versions need no token.
+    /// Nomad 2.1, whose source we have only read, requires `agent:write`. Earlier versions need no token.
     ///
     /// # Errors
     ///

@@ -120,7 +120,7 @@ pub trait Journal {
 ///     }
 /// }
 ///
-/// let settings = Settings { pool: Pool::Serf, encryption: Encryption::Off, trust_names: true };
+/// let settings = Settings { pool: Pool::Consul, encryption: Encryption::Off, trust_names: false };
 /// Runner::new(settings, Run::default(), Record::default()).run(MyAgent, &mut Log);
 /// ```
 #[derive(Debug)]

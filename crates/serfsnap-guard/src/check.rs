@@ -304,7 +304,7 @@ fn nomad_token(client: &nomad::Client, info: &AgentInfo) -> Result<Finding, http
                 .to_owned(),
         ),
         JoinRight::Deprecated => Finding::Warning(format!(
-            "{MAY_JOIN}, but Nomad 2.1 will refuse it; give it `agent:write`"
+            "{MAY_JOIN}, but Nomad refuses it from version 2.1; give it `agent:write`"
         )),
         JoinRight::Token => Finding::Warning(format!("{ONLY_WITH_LEADER}; keep retry_join")),
         _ => Finding::Ok(MAY_JOIN.to_owned()),

@@ -125,7 +125,8 @@ impl Contents {
 
 /// Returns the manual, and the licences for the program of this target.
 pub(super) fn documents(target: &str) -> Outcome<Vec<Entry<'static>>> {
-    let patterns = ["README.md", "CHANGELOG.md", "SECURITY.md", "LICENSE-*", "docs", GUIDE];
+    let tool = "crates/serfsnap/README.md";
+    let patterns = ["README.md", "CHANGELOG.md", "SECURITY.md", "LICENSE-*", "docs", GUIDE, tool];
     let paths = output(Command::new("git").arg("ls-files").args(patterns))?;
     let mut entries = vec![Entry::file(
         "LICENSES-OF-DEPENDENCIES.txt",

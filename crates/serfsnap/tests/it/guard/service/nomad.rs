@@ -23,7 +23,7 @@ fn the_recipe_for_nomad_survives_an_outage() {
         wait_for_metrics(machine, "nomad", &[("known", 3)]);
     }
     check_failure_writes_nothing(&site.machines[0], "nomad-enable", "nomad");
-    // This request needs `agent:write`, as a join will in Nomad 2.1.
+    // This request needs `agent:write`, as a join does from Nomad 2.1.
     site.machines[0]
         .run("NOMAD_TOKEN=$(cat /etc/serfsnap/nomad.token) nomad operator gossip keyring list");
     site.check_outage();
