@@ -75,7 +75,7 @@ pub(crate) fn handle(arguments: &[&str]) -> Outcome {
         ["rewrite", log, plain] => rewrite(log, plain),
         ["record", events, log, at_a_time] => record::burst(events, log, at_a_time.parse()?),
         ["joins", events, log] => record::joins(events, log),
-        ["paced", pause_ms, log] => record::paced(pause_ms.parse()?, log),
+        ["paced", pause_ms, log] => record::steadily(pause_ms.parse()?, log),
         ["load", rate, seconds, log] => record::load(rate.parse()?, seconds.parse()?, log),
         ["store", kind, events, path] => stores::store(kind, events, path),
         ["names", names, log] => record::names(names.parse()?, log),

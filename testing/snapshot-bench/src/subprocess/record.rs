@@ -68,7 +68,7 @@ pub(super) fn joins(events: &str, log: &str) -> Outcome {
 }
 
 /// Records a join after each pause, until the input ends. Its name is the Unix time in nanoseconds.
-pub(super) fn paced(pause_ms: u64, log: &str) -> Outcome {
+pub(super) fn steadily(pause_ms: u64, log: &str) -> Outcome {
     let (snapshotter, _) = Options::new().open(log)?;
     let input = thread::spawn(|| io::copy(&mut io::stdin(), &mut io::sink()));
     while !input.is_finished() {
