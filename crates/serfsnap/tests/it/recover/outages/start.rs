@@ -1,5 +1,7 @@
 //! Starts the agents after a recovery, in the ways that the habits of the operator allow.
 
+use std::time::Duration;
+
 use serde_json::Value;
 use test_support::{Agent, Pool, TIMEOUT, holds_within};
 
@@ -9,6 +11,9 @@ use super::outage::Feature;
 use super::plan::{Plan, agent};
 use super::remains::Remains;
 use super::site::{SLOW, Site, USUAL};
+
+/// The time that an agent gets to dial the nodes of its snapshot, which it does after its ports are open.
+const REJOIN: Duration = Duration::from_secs(5);
 
 /// An agent that must join, and its target.
 type Join = (&'static str, &'static str);
@@ -120,7 +125,7 @@ fn join_those_apart(site: &mut Site<'_>) {
     for name in &servers[1..] {
         let (agent, first) = (&site.cluster[name], &site.cluster[servers[0]]);
         let knows = |one: &Agent, other: &Agent| one.alive(Pool::Lan).contains(&other.node_name);
-        if !knows(agent, first) && !knows(first, agent) {
+        if !holds_within(REJOIN, || knows(agent, first) || knows(first, agent)) {
             site.note(&format!("{name} is apart, and joins by hand: {}", agent.join(first)));
             site.was_apart = true;
         }
