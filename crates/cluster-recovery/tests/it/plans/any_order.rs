@@ -219,3 +219,10 @@ fn a_server_that_gets_a_snapshot_needs_the_version_of_its_sender() {
     stale.moved(ALL).check_warning(warning);
     cluster(Nomad, 3).wiped(&[1]).check_warning(warning);
 }
+
+#[test]
+fn servers_that_can_miss_each_other_get_the_command_that_joins_them() {
+    let stale = |product| cluster(product, 3).with(&[3], ending(2, 40)).any_order(true);
+    stale(Consul).check_warning("`consul join 10.0.1.1:8301 10.0.1.2:8301 10.0.1.3:8301` on each");
+    stale(Nomad).check_warning("`nomad server join 10.0.1.1:8301 10.0.1.2:8301 10.0.1.3:8301` on");
+}
