@@ -277,7 +277,7 @@ impl fmt::Display for Reason {
                 "{} has no leader, and may have been removed, because the other servers have run on without it; the guard waits for one of them",
                 Shown(server)
             ),
-            Self::Blank => f.write_str("it is a client without a server, and has lost its snapshot, so it may have been moved"),
+            Self::Blank => f.write_str("it is a client without a server, and seems to have lost its snapshot, so it may have been moved"),
             Self::Unwatched => f.write_str("it is a client without a server, and went missing while this guard or its agent was stopped, so it may have been moved"),
             Self::RaftUnknown { server, why } => {
                 write!(f, "a split cannot be ruled out, because the Raft peers of {} are unknown: {why}", Shown(server))
