@@ -9,11 +9,9 @@
 //! - Until all machines are done, stale logs remain. So the oldest goes first: its server would have voted for the
 //!   others anyway.
 
-use std::net::SocketAddr;
-
 use super::draft::{Agent, Draft, listed};
 use super::lost::{self, Lost};
-use super::{Action, Kind, Plan, Refusal, election};
+use super::{Action, Kind, Plan, Refusal, election, gossip};
 use crate::log::{Configuration, Log, Server};
 
 /// Sets every stale log aside, and returns the servers for a `peers.json` if the newest logs need one.
@@ -162,19 +160,7 @@ fn explain(draft: &mut Draft<'_>, newest: &Log, absent: &[&Server]) {
         draft.plan.warnings.push(format!(
             "without retry_join, servers that start in the same second can miss each other in gossip; that loses no \
              data, and `{}` on each server that is alone mends it",
-            join_command(draft)
+            gossip::join_command(draft)
         ));
     }
-}
-
-/// Returns the command that joins all servers whose addresses are known. No other text of a file gets into it.
-fn join_command(draft: &Draft<'_>) -> String {
-    let servers = draft.agents.iter().filter(|agent| agent.facts.is_server);
-    let known = servers.filter_map(|agent| agent.gossip.as_ref()?.parse::<SocketAddr>().ok());
-    // A shell would take the brackets of IPv6 for a pattern.
-    let word = |it: SocketAddr| if it.is_ipv6() { format!("'{it}'") } else { it.to_string() };
-    let mut words: Vec<_> = known.map(word).collect();
-    words.sort();
-    let addresses = if words.is_empty() { "ADDRESS".to_owned() } else { words.join(" ") };
-    format!("{} {addresses}", draft.product.choose("consul join", "nomad server join"))
 }

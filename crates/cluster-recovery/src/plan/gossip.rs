@@ -10,6 +10,7 @@
 //! An interrupted recovery continues only if its facts give the same actions again, also with a later version.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 
 use super::draft::{Agent, Draft, listed};
 use super::lost::Lost;
@@ -72,6 +73,7 @@ pub(super) fn connect(draft: &mut Draft<'_>, lost: &Lost) -> Result<(), Refusal>
     if is_changed && !lost.is_empty() {
         (needs, wan) = in_both_pools(draft, &lost);
     }
+    warn_of_early_start(draft, &agents, &needs);
     let mut faults: BTreeMap<Fault, Vec<String>> = BTreeMap::new();
     for (at, (need, wan)) in needs.into_iter().zip(wan).enumerate() {
         if !gossips(draft, &draft.agents[at]) {
@@ -398,6 +400,40 @@ fn join(draft: &mut Draft<'_>, at: usize, other: usize) -> Result<(), Refusal> {
     let address = draft.agents[other].gossip.clone().ok_or_else(|| Refusal::new(unknown()))?;
     draft.step(at, Action::Join { address }, format!("Join it to {title}"));
     Ok(())
+}
+
+/// Names the join for servers that a boot can leave alone: they start in a later turn, so not all servers know them.
+fn warn_of_early_start(draft: &mut Draft<'_>, agents: &[Agent<'_>], needs: &[Need]) {
+    let knows = |at: usize, other: usize| {
+        let mut nodes = agents[at].facts.gossip.alive.iter().chain(&needs[at].set);
+        at == other || nodes.any(|node| is_own(&agents[other], node))
+    };
+    let servers = || (0..agents.len()).filter(|at| agents[*at].facts.is_server);
+    let can_stay_alone = |at: &usize| {
+        agents[*at].turn() == Turn::Later
+            && agents[*at].config().is_none_or(|config| config.retry_join.is_empty())
+            && !servers().all(|other| knows(*at, other) && knows(other, *at))
+    };
+    let titles: Vec<_> = servers().filter(can_stay_alone).map(|at| draft.title(at)).collect();
+    if !titles.is_empty() {
+        draft.plan.warnings.push(format!(
+            "{} can stay alone after a start out of turn, as at a boot; once a write succeeds, `{}` there mends that",
+            listed(titles),
+            join_command(draft)
+        ));
+    }
+}
+
+/// Returns the command that joins all servers whose addresses are known. No other text of a file gets into it.
+pub(super) fn join_command(draft: &Draft<'_>) -> String {
+    let servers = draft.agents.iter().filter(|agent| agent.facts.is_server);
+    let known = servers.filter_map(|agent| agent.gossip.as_ref()?.parse::<SocketAddr>().ok());
+    // A shell would take the brackets of IPv6 for a pattern.
+    let word = |it: SocketAddr| if it.is_ipv6() { format!("'{it}'") } else { it.to_string() };
+    let mut words: Vec<_> = known.map(word).collect();
+    words.sort();
+    let addresses = if words.is_empty() { "ADDRESS".to_owned() } else { words.join(" ") };
+    format!("{} {addresses}", draft.product.choose("consul join", "nomad server join"))
 }
 
 /// Returns whether an agent takes part in gossip. A client of Nomad does not.

@@ -416,6 +416,8 @@ fn a_server_without_data_waits_for_a_leader() {
     cluster(Consul, 3).with(ALL, damage).check("!restore a backup");
     let wiped = cluster(Consul, 3).wiped(&[3]);
     wiped.check_gossip("s3 serf/local.keyring<s1, s3 +s1+s2, s3 later");
+    wiped.check_warning("s3 can stay alone after a start out of turn");
+    wiped.check_warning("`consul join 10.0.1.1:8301 10.0.1.2:8301` there");
     wiped
         .with(&[3], |facts| config(facts).bootstraps_alone = true)
         .check("s3 serf/local.keyring<s1, s3 configure, s3 later");

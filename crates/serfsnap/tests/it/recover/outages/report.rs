@@ -41,6 +41,8 @@ pub(super) struct Report {
     pub(super) leader_has_crashed: bool,
     /// Whether servers that started at once had to be joined by hand.
     pub(super) was_apart: bool,
+    /// Whether the plan had not printed the command for that join.
+    pub(super) lacked_join: bool,
     pub(super) failure: Option<Failed>,
     pub(super) kept: Option<PathBuf>,
     pub(super) time: Duration,
@@ -107,6 +109,7 @@ impl Report {
             broken_agents: Vec::new(),
             leader_has_crashed: false,
             was_apart: false,
+            lacked_join: false,
             failure: None,
             kept: None,
             time: Duration::ZERO,
@@ -150,6 +153,7 @@ impl fmt::Display for Report {
         let remarks = [
             (self.leader_has_crashed, "the leader has crashed"),
             (self.was_apart, "joined by hand"),
+            (self.lacked_join, "the plan lacks that join"),
             (self.copies_differ, "the copies differ"),
             (!self.broken_agents.is_empty(), "an agent exits"),
         ];
@@ -249,6 +253,7 @@ fn results(reports: &[Report]) -> Vec<(usize, &'static str)> {
         (after("a side"), "  after the choice of a side"),
         (after("undo.sh"), "  after undo.sh"),
         (count(&|r| r.serves() && r.was_apart), "  after a join by hand"),
+        (count(&|r| r.serves() && r.lacked_join), "    that the plan had not printed"),
         (count(&|r| has_control(r, Control::Fails)), "controls fail without the steps"),
         (
             count(&|r| has_control(r, Control::LacksVoters)),

@@ -59,6 +59,8 @@ pub(super) struct Site<'a> {
     pub(super) leader_has_crashed: bool,
     /// Whether servers that started at once had to be joined by hand.
     pub(super) was_apart: bool,
+    /// Whether the plan had not printed the command for that join.
+    pub(super) lacked_join: bool,
     pub(super) rng: Rng,
 }
 
@@ -78,6 +80,7 @@ impl<'a> Site<'a> {
             exited: BTreeSet::new(),
             leader_has_crashed: false,
             was_apart: false,
+            lacked_join: false,
             addresses: BTreeMap::new(),
             remains: BTreeMap::new(),
             rng: Rng::new(!outage.seed),

@@ -72,7 +72,7 @@ fn start_servers(
         start_in_turn(site, names, joins)?;
         // A server whose address no file has can only find those that run before it.
         if is_early && site.outage.has(Feature::Boots) {
-            join_those_apart(site);
+            join_those_apart(site, plan);
         }
         return Ok(());
     }
@@ -84,7 +84,7 @@ fn start_servers(
     // A plan warns that these servers may need a join, or else has asked for a few seconds between their starts.
     let has_hurried = plan.0["any_order"] != true && !site.outage.has(Feature::RetryJoin);
     if names.len() > 1 && (plan.warns_of("join") || has_hurried) {
-        join_those_apart(site);
+        join_those_apart(site, plan);
     }
     laggards.map_or(Ok(()), |laggards| laggards.crash_leader(site))
 }
@@ -120,7 +120,7 @@ fn join_running(site: &Site<'_>, joins: &mut Vec<Join>) -> Result<(), String> {
 }
 
 /// Joins the servers that have missed each other, because each dials its known nodes only once.
-fn join_those_apart(site: &mut Site<'_>) {
+fn join_those_apart(site: &mut Site<'_>, plan: &Plan) {
     let servers = site.running_servers();
     for name in &servers[1..] {
         let (agent, first) = (&site.cluster[name], &site.cluster[servers[0]]);
@@ -128,6 +128,8 @@ fn join_those_apart(site: &mut Site<'_>) {
         if !holds_within(REJOIN, || knows(agent, first) || knows(first, agent)) {
             site.note(&format!("{name} is apart, and joins by hand: {}", agent.join(first)));
             site.was_apart = true;
+            site.lacked_join |=
+                !plan.warns_of("`consul join ") && !plan.warns_of("`nomad server join ");
         }
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn run(outage: &Outage, options: Options) -> Report {
     );
     site.stop_all();
     report.leader_has_crashed = site.leader_has_crashed;
-    report.was_apart = site.was_apart;
+    (report.was_apart, report.lacked_join) = (site.was_apart, site.lacked_join);
     report.time = started.elapsed();
     if report.failure.is_some() {
         report.kept = Some(keep(&site));
