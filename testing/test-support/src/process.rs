@@ -90,7 +90,7 @@ pub fn this_program() -> Command {
     command(env::current_exe().unwrap())
 }
 
-/// Closes the input of a process and waits until it exits. Kills it and panics after [`WORK`].
+/// Closes the input of a process and waits until it exits. Kills it and panics after nine minutes.
 #[track_caller]
 pub fn wait_for_exit(child: &mut Child) -> ExitStatus {
     drop(child.stdin.take());

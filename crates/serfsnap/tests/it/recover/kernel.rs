@@ -307,7 +307,8 @@ fn a_new_history_is_undone_on_every_server_also_in_a_copy() {
         servers.check(&format!("cd copy; {GIVE_UP}"), 0);
         assert!(servers.files() == ran, "the undo of a copy has changed the original");
         servers.check("./serfsnap recover --assume-stopped --undo s1/serfsnap-recover/0*", 2);
-        servers.check_refusal(UNDO, "this server has run since");
+        // `RUN` leaves a damaged log, which does not prove a run.
+        servers.check_refusal(UNDO, "this server may have run since");
         servers.check(&format!("{GIVE_UP}; {UNDO}; for s in s?; do diff -r -x serfsnap-recover $s copy/$s || exit; done"), 0);
         assert!(servers.files() == before);
         assert_eq!(servers.check("./serfsnap doctor s1 s2 s3", 1), facts);
