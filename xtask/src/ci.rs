@@ -10,7 +10,7 @@ use clap::builder::PossibleValuesParser;
 
 use self::Scope::{Full, Gate};
 use self::head_start::HeadStart;
-use crate::process::{ALL_ROUNDS, cargo, root, run, run_in, rustup};
+use crate::process::{ALL_ROUNDS, cargo, root, run, run_in, run_tests, rustup};
 use crate::skip::{is_strict, skip_missing};
 use crate::{
     Outcome, bench, crash, demo, dist, docker, fuzz, instructions, interop, newcomer, package,
@@ -41,7 +41,18 @@ const ALONE: &[Step] = &[
     Step { name: "fmt", scope: Gate, about: "the code is formatted", run: fmt },
     Step { name: "tidy", scope: Gate, about: "the house rules hold", run: |_| tidy::tidy() },
     Step { name: "clippy", scope: Gate, about: "clippy has no warnings", run: clippy },
-    Step { name: "test", scope: Gate, about: "the test command of the README passes", run: test },
+    Step {
+        name: "test",
+        scope: Gate,
+        about: "the test command of the README passes, without the tests of `manual`",
+        run: test,
+    },
+    Step {
+        name: "manual",
+        scope: Full,
+        about: "the runbook and the rarer recoveries work on real Consul and Nomad",
+        run: |_| run_tests(|| cargo(["test", "--test", "it"]), &MANUAL, &[]),
+    },
     Step {
         name: "machinery",
         scope: Gate,
@@ -105,16 +116,9 @@ const BESIDE: &[Step] = &[
     },
     Step {
         name: "doc",
-        scope: Gate,
-        about: "the documentation builds, including private items",
-        run: |_| doc(&["--document-private-items"]),
-    },
-    // A link from a public to a private item is broken only there.
-    Step {
-        name: "public-doc",
         scope: Full,
-        about: "the documentation builds without private items",
-        run: |_| doc(&[]),
+        about: "the documentation builds, with and without private items",
+        run: |_| doc(&["--document-private-items"]).and_then(|()| doc(&[])),
     },
     Step {
         name: "windows",
@@ -194,6 +198,17 @@ const BESIDE: &[Step] = &[
 
 /// The crates that the step `machinery` tests.
 const MACHINERY: [&str; 4] = ["xtask", "snapshot-bench", "snapshot-interop", "test-support"];
+
+/// The tests that the step `test` leaves to the step `manual`, because they wait for agents for minutes.
+const MANUAL: [&str; 7] = [
+    "docs::runbook::consul::",
+    "docs::runbook::nomad::",
+    "docs::walk_through::cloned::",
+    "docs::walk_through::deleted::",
+    "docs::walk_through::next_boot::",
+    "docs::walk_through::notify::",
+    "docs::walk_through::restore::",
+];
 
 /// A target without an operating system, for which there is no std.
 const BARE_METAL: &str = "thumbv7m-none-eabi";
@@ -297,7 +312,7 @@ fn test(options: &Options) -> Outcome {
         // As for a user, who may set the variable.
         test.env(ALL_ROUNDS, env::var_os(ALL_ROUNDS).unwrap_or_else(|| "0".into()));
     }
-    run(&mut test)
+    run(test.arg("--").args(MANUAL.iter().flat_map(|prefix| ["--skip", prefix])))
 }
 
 /// Not part of plain `cargo test`, because these crates are not the product.
@@ -421,7 +436,7 @@ mod tests {
     #[test]
     fn every_step_runs_with_full_or_by_name() {
         let gate =
-            "fmt tidy clippy test machinery agent tour released deny doc model interop bare-metal";
+            "fmt tidy clippy test machinery agent tour released deny model interop bare-metal";
         let all = steps().map(|step| step.name).collect::<Vec<_>>().join(" ");
         check("", gate, 30, false);
         check("--full", &all, 30, true);
