@@ -27,7 +27,7 @@ pub struct Journal {
     /// The facts of other machines that the plan makes outdated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub old_facts: Vec<OldFacts>,
-    /// The [checksum](super::progress::checksum) of each server from which the plan was made. Version 0.7.0 has none.
+    /// The checksum of each server from which the plan was made. Version 0.7.0 has none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<u32>,
     /// Whether the plan had servers that were only given as facts. Version 0.7.0 does not say.

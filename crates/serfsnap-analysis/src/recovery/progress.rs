@@ -23,7 +23,7 @@ impl Progress {
     }
 }
 
-/// Returns the [`checksum`] of each given server.
+/// Returns the checksum of each given server.
 pub fn of_servers(given: &[NamedAgent]) -> Vec<u32> {
     let servers = given.iter().map(|given| &given.facts).filter(|facts| facts.is_server);
     servers.map(checksum).collect()
