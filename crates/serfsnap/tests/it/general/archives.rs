@@ -336,7 +336,8 @@ fn the_verdict_of_doctor_is_found_from_an_archive() {
         .unwrap();
     let with = |all: &str| {
         let line = format!("doctor --json --config {all}/s1=s1.hcl {all}/s1 {all}/s2 {all}/s3");
-        let text = printed(&run(&directory, &line, b"")).replace(all, "all");
+        // In JSON, a single backslash escapes a quote, which the path of the configuration may have.
+        let text = stdout(&run(&directory, &line, b"")).replace(r"\\", "/").replace(all, "all");
         serde_json::from_str::<serde_json::Value>(&text).unwrap()["agents"].clone()
     };
     assert_eq!(with("all.zip"), with("all"));
