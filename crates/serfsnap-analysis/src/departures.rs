@@ -1,8 +1,8 @@
 //! Finds nodes that later lines of a log have removed.
 
-use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsStr;
 
+use hashlink::LinkedHashMap;
 use serfsnap_files::failure::Failure;
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::snapshot::blocks::for_each_block;
@@ -38,9 +38,8 @@ pub struct Departures {
 
 #[derive(Default)]
 struct Known {
-    nodes: HashMap<Box<[u8]>, Departure>,
-    /// Each line removes at most one node.
-    by_line: BTreeMap<u64, Box<[u8]>>,
+    /// In the order of their lines.
+    nodes: LinkedHashMap<Box<[u8]>, Departure>,
     text: usize,
     forgotten: u64,
 }
@@ -171,10 +170,7 @@ impl Departures {
     /// Returns all departures in order.
     pub fn all(&self, rejoin_after_leave: bool) -> impl Iterator<Item = (Name<'_>, &Departure)> {
         let known = if rejoin_after_leave { &self.rejoining } else { &self.leaving };
-        known
-            .by_line
-            .values()
-            .filter_map(|name| Some((Name::new(name).ok()?, known.nodes.get(name)?)))
+        known.nodes.iter().filter_map(|(name, departure)| Some((Name::new(name).ok()?, departure)))
     }
 
     /// Returns the number of early departures that were dropped to limit the memory.
@@ -231,13 +227,11 @@ impl Known {
     fn remember(&mut self, name: &[u8], departure: Departure) {
         self.forget(name);
         self.text += name.len() + departure.addr.len();
-        self.by_line.insert(departure.line, name.into());
         self.nodes.insert(name.into(), departure);
         while (self.nodes.len() > MAX_NODES || self.text > MAX_TEXT)
-            && let Some((_, name)) = self.by_line.first_key_value()
+            && let Some((name, departure)) = self.nodes.pop_front()
         {
-            let name = name.clone();
-            self.forget(&name);
+            self.text -= name.len() + departure.addr.len();
             self.forgotten += 1;
         }
     }
@@ -245,7 +239,6 @@ impl Known {
     fn forget(&mut self, name: &[u8]) {
         if let Some((name, departure)) = self.nodes.remove_entry(name) {
             self.text -= name.len() + departure.addr.len();
-            self.by_line.remove(&departure.line);
         }
     }
 
@@ -332,7 +325,7 @@ mod tests {
         let lines = lines.concat();
         let many = departures(lines.as_bytes());
         assert_eq!((many.rejoining.nodes.len(), many.forgotten()), (MAX_NODES, 10));
-        assert_eq!(many.rejoining.by_line.len(), MAX_NODES);
+        assert_eq!(many.all(true).count(), MAX_NODES);
         assert_eq!(many.iter(true).next().unwrap().0.as_bytes(), b"10", "the oldest were dropped");
         let long = "x".repeat(16 * 1024 - 8);
         let lines: Vec<_> = (0..2200).map(|n| both(&format!("{long}{n:08}"))).collect();
