@@ -329,8 +329,21 @@ fn data_dir_in(line: &str) -> Option<String> {
         return None;
     }
     let is_sign = |c: char| c.is_whitespace() || "=:[".contains(c) || QUOTES.contains(c);
-    let path =
-        after.trim_start_matches(is_sign).split(|c| QUOTES.contains(c) || c == '#').next()?;
+    let (signs, value) = after.split_at(after.find(|c| !is_sign(c))?);
+    let path = in_double_quotes(signs, value)
+        .or_else(|| value.split(|c| QUOTES.contains(c) || c == '#').next())?;
     let path = path.trim_end_matches(|c: char| c.is_whitespace() || ",;".contains(c));
-    (!path.is_empty()).then(|| path.replace("\\\\", "\\"))
+    (!path.is_empty()).then(|| path.replace("\\\"", "\"").replace("\\\\", "\\"))
+}
+
+/// Returns the start of `value` if double quotes enclose it. It may then have other quotes, escaped ones, and `#`.
+fn in_double_quotes<'a>(before: &str, value: &'a str) -> Option<&'a str> {
+    let is_quote = |c: char| "\"“”„".contains(c);
+    let mut is_escaped = false;
+    let closes = |c: char| {
+        let closes = !is_escaped && is_quote(c);
+        is_escaped = !is_escaped && c == '\\';
+        closes
+    };
+    Some(value.split_once(closes).filter(|_| before.ends_with(is_quote))?.0)
 }

@@ -288,6 +288,10 @@ fn a_broken_configuration_still_shows_its_directory() {
     for line in ["data_dir = /a", "data_dir = “/a”", "data_dir = \"/a", "data_dir: '/a' # b"] {
         check(&[line], Some("/a"));
     }
+    for path in ["/o'brien", "/a#1", "/a \"b\"", "C:\\a\\"] {
+        let quoted = serde_json::to_string(path).unwrap();
+        check(&[&format!("name = s1\ndata_dir = {quoted} # it's \"new\"")], Some(path));
+    }
     check(&["name = s1\n# data_dir = \"/a\""], None);
 }
 

@@ -98,7 +98,8 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
             check_in(root, &format!("doctor {s1} s1.json s2 s3"), code, &[piece]);
             text
         };
-        let own = format!("data_dir = {:?}", root.join("s1"));
+        let quoted = serde_json::to_string(&root.join("s1")).unwrap();
+        let own = format!("data_dir = {quoted}");
         let text = check(&format!("name = s1\n{own}"), 1, fatal);
         assert!(!text.contains("s2.global would exit"), "{text}");
         let text = check(&"name = s1", 0, "a configuration on the machine of s1.global");
@@ -106,7 +107,7 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         let text = check(&"name = s1\ndata_dir = \"/other\"", 0, SERVES);
         assert!(!text.contains("was not read"), "{text}");
         check(
-            &own.replace('"', "“"),
+            &format!("data_dir = “{}“", &quoted[1..quoted.len() - 1]),
             1,
             "nomad.hcl, line 1: a string needs straight double quotes",
         );
