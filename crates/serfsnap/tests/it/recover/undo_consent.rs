@@ -77,6 +77,26 @@ fn a_consent_covers_neither_later_writes_nor_another_recovery() {
 }
 
 #[test]
+fn a_folder_from_a_backup_asks_again_and_keeps_the_files_of_the_first_undo() {
+    let (site, backup) = (Site::new(&[NEWEST]), Site::new(&[]));
+    site.recover("--lost s2,s3");
+    let folders = site.root().join("s1/serfsnap-recover");
+    copy_directory(&folders, backup.root());
+    let log = || fs::read(site.raft(0).join("raft.db")).unwrap();
+    site.boot(0, "1-30@2 31-40@3", 3);
+    let (first, agreed) = (log(), offer(&site, &site.undo_line(0, 1), &["entries 31 to 40"]));
+    check_in(site.root(), &agreed, 0, &["Undone"]);
+
+    site.boot(0, "1-30@2 31-50@4", 4);
+    let second = log();
+    copy_directory(&backup.root().join("serfsnap-recover"), &site.root().join("s1"));
+    let agreed = offer(&site, &agreed, &["entries 31 to 50", "an earlier state"]);
+    check_in(site.root(), &agreed, 0, &["Undone"]);
+    let kept: Vec<_> = site.files().into_iter().map(|(_, bytes)| bytes).collect();
+    assert!(kept.contains(&first) && kept.contains(&second), "an undo has deleted a log");
+}
+
+#[test]
 fn the_scripts_stop_at_the_recovery_after_which_the_server_has_run() {
     let site = Site::new(&[NEWEST]);
     site.recover("--lost s2,s3");
