@@ -159,8 +159,8 @@ fn explain(draft: &mut Draft<'_>, newest: &Log, absent: &[&Server]) {
     {
         draft.plan.warnings.push(format!(
             "without retry_join, servers that start in the same second can miss each other in gossip; that loses no \
-             data, and `{}` on each server that is alone mends it",
-            gossip::join_command(draft)
+             data; to mend it, {}",
+            gossip::join_advice(draft)
         ));
     }
 }

@@ -417,15 +417,17 @@ fn warn_of_early_start(draft: &mut Draft<'_>, agents: &[Agent<'_>], needs: &[Nee
     let titles: Vec<_> = servers().filter(can_stay_alone).map(|at| draft.title(at)).collect();
     if !titles.is_empty() {
         draft.plan.warnings.push(format!(
-            "{} can stay alone after a start out of turn, as at a boot; once a write succeeds, `{}` there mends that",
+            "{} can stay alone after a start out of turn, as at a boot; once a write succeeds, {}",
             listed(titles),
-            join_command(draft)
+            join_advice(draft)
         ));
     }
 }
 
-/// Returns the command that joins all servers whose addresses are known. No other text of a file gets into it.
-pub(super) fn join_command(draft: &Draft<'_>) -> String {
+/// Says how to join a lone server to all whose addresses are known. No other text of a file gets into the command.
+///
+/// A server without a leader may be unable to check the token of that command.
+pub(super) fn join_advice(draft: &Draft<'_>) -> String {
     let servers = draft.agents.iter().filter(|agent| agent.facts.is_server);
     let known = servers.filter_map(|agent| agent.gossip.as_ref()?.parse::<SocketAddr>().ok());
     // A shell would take the brackets of IPv6 for a pattern.
@@ -433,7 +435,11 @@ pub(super) fn join_command(draft: &Draft<'_>) -> String {
     let mut words: Vec<_> = known.map(word).collect();
     words.sort();
     let addresses = if words.is_empty() { "ADDRESS".to_owned() } else { words.join(" ") };
-    format!("{} {addresses}", draft.product.choose("consul join", "nomad server join"))
+    let join = draft.product.choose("consul join", "nomad server join");
+    format!(
+        "run `{join} {addresses}` on each server that is alone; if ACLs refuse that, join its address from a server \
+         that has a leader"
+    )
 }
 
 /// Returns whether an agent takes part in gossip. A client of Nomad does not.

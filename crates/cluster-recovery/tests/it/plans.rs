@@ -417,7 +417,7 @@ fn a_server_without_data_waits_for_a_leader() {
     let wiped = cluster(Consul, 3).wiped(&[3]);
     wiped.check_gossip("s3 serf/local.keyring<s1, s3 +s1+s2, s3 later");
     wiped.check_warning("s3 can stay alone after a start out of turn");
-    wiped.check_warning("`consul join 10.0.1.1:8301 10.0.1.2:8301` there");
+    wiped.check_warning("`consul join 10.0.1.1:8301 10.0.1.2:8301` on each server that is alone");
     wiped
         .with(&[3], |facts| config(facts).bootstraps_alone = true)
         .check("s3 serf/local.keyring<s1, s3 configure, s3 later");

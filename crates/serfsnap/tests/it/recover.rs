@@ -13,6 +13,8 @@ mod gossip;
 #[cfg(target_os = "linux")]
 mod kernel;
 #[cfg(target_os = "linux")]
+mod lone_server;
+#[cfg(target_os = "linux")]
 mod low_term;
 #[cfg(target_os = "linux")]
 mod machine;
