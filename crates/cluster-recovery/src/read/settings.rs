@@ -345,5 +345,8 @@ fn in_double_quotes<'a>(before: &str, value: &'a str) -> Option<&'a str> {
         is_escaped = !is_escaped && c == '\\';
         closes
     };
-    Some(value.split_once(closes).filter(|_| before.ends_with(is_quote))?.0)
+    let (path, rest) = value.split_once(closes)?;
+    // If the closing quote is missing, the next one may open a word in a comment.
+    let is_end = rest.chars().next().is_none_or(|c| c.is_whitespace() || ",;]}#".contains(c));
+    (before.ends_with(is_quote) && is_end).then_some(path)
 }

@@ -288,6 +288,9 @@ fn a_broken_configuration_still_shows_its_directory() {
     for line in ["data_dir = /a", "data_dir = “/a”", "data_dir = \"/a", "data_dir: '/a' # b"] {
         check(&[line], Some("/a"));
     }
+    for comment in ["the \"new\" disk", "was \"/old\""] {
+        check(&[&format!("name = s1\ndata_dir = \"/a # {comment}")], Some("/a"));
+    }
     for path in ["/o'brien", "/a#1", "/a \"b\"", "C:\\a\\"] {
         let quoted = serde_json::to_string(path).unwrap();
         check(&[&format!("name = s1\ndata_dir = {quoted} # it's \"new\"")], Some(path));
