@@ -17,6 +17,8 @@ use crate::facts::Product;
 const MAX_STORED_BYTES: usize = 16 << 20;
 /// The memory that a value needs beside its text and its key, at most.
 const OVERHEAD_BYTES: usize = 192;
+/// The places in a faulty line that are tried as the end of its path, which bounds the time.
+const MAX_PATH_ENDS: usize = 32;
 /// The block that a later file of Nomad replaces as a whole, in place of merging its settings.
 const REPLACED_BLOCK: &str = "server.raft_logstore";
 const TOO_LARGE: &str = "the file is larger than 1 MiB";
@@ -117,9 +119,10 @@ impl Settings {
         paths.iter().flat_map(|path| setting_files::paths(path).unwrap_or_default()).collect()
     }
 
-    /// Returns the [`data_dir`](Self::data_dir) of a configuration that the agent refuses, if it shows one.
+    /// Returns the [`data_dir`](Self::data_dir) of a configuration that the agent refuses, if that directory exists.
     ///
-    /// It passes over the faults. If they hide the setting, it looks for a line with its name.
+    /// It passes over the faults. If they hide or distort the setting, it looks for a line with its name.
+    /// A path that does not exist may be misread, and so is no sign that the configuration is that of another agent.
     #[must_use]
     pub fn data_dir_despite_faults(path: &Path) -> Option<String> {
         let (mut settings, mut in_line) = (Self::default(), None);
@@ -131,7 +134,7 @@ impl Settings {
             drop(settings.add(&path, &bytes));
             in_line = String::from_utf8_lossy(&bytes).lines().find_map(data_dir_in).or(in_line);
         }
-        settings.data_dir().map(Into::into).or(in_line)
+        settings.data_dir().filter(|it| Path::new(it).is_dir()).map(Into::into).or(in_line)
     }
 
     /// Adds the content of one more file. Errors name it as `path`.
@@ -320,7 +323,9 @@ fn drop_replaced(nodes: &mut Vec<Node>) {
     nodes.reverse();
 }
 
-/// Returns the path after `data_dir` in a line that is no comment, whichever quotes and signs it has or lacks.
+/// Returns the directory after `data_dir` in a line that is no comment, whichever quotes and signs it has or lacks.
+///
+/// A faulty line does not show where the path ends, so this takes the longest one that exists.
 fn data_dir_in(line: &str) -> Option<String> {
     const QUOTES: &str = "\"'`‘’“”„";
     let (before, after) = line.split_once("data_dir")?;
@@ -328,25 +333,13 @@ fn data_dir_in(line: &str) -> Option<String> {
     if is_other || before.contains('#') || before.trim_start().starts_with("//") {
         return None;
     }
-    let is_sign = |c: char| c.is_whitespace() || "=:[".contains(c) || QUOTES.contains(c);
-    let (signs, value) = after.split_at(after.find(|c| !is_sign(c))?);
-    let path = in_double_quotes(signs, value)
-        .or_else(|| value.split(|c| QUOTES.contains(c) || c == '#').next())?;
-    let path = path.trim_end_matches(|c: char| c.is_whitespace() || ",;".contains(c));
-    (!path.is_empty()).then(|| path.replace("\\\"", "\"").replace("\\\\", "\\"))
-}
-
-/// Returns the start of `value` if double quotes enclose it. It may then have other quotes, escaped ones, and `#`.
-fn in_double_quotes<'a>(before: &str, value: &'a str) -> Option<&'a str> {
-    let is_quote = |c: char| "\"“”„".contains(c);
-    let mut is_escaped = false;
-    let closes = |c: char| {
-        let closes = !is_escaped && is_quote(c);
-        is_escaped = !is_escaped && c == '\\';
-        closes
-    };
-    let (path, rest) = value.split_once(closes)?;
-    // If the closing quote is missing, the next one may open a word in a comment.
-    let is_end = rest.chars().next().is_none_or(|c| c.is_whitespace() || ",;]}#".contains(c));
-    (before.ends_with(is_quote) && is_end).then_some(path)
+    let is_sign =
+        |c: char, signs: &str| c.is_whitespace() || QUOTES.contains(c) || signs.contains(c);
+    let value = after.trim_start_matches(|c| is_sign(c, "=:["));
+    let ends = value.match_indices(|c| is_sign(c, "#,;]}")).map(|(end, _)| end);
+    ends.chain([value.len()])
+        .take(MAX_PATH_ENDS)
+        .map(|end| value[..end].replace("\\\"", "\"").replace("\\\\", "\\"))
+        .filter(|path| Path::new(path).is_dir())
+        .last()
 }

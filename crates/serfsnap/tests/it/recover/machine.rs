@@ -104,7 +104,13 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         assert!(!text.contains("s2.global would exit"), "{text}");
         let text = check(&"name = s1", 0, "a configuration on the machine of s1.global");
         assert!(text.contains("s1.global, s2.global and s3.global was not read"), "{text}");
-        let text = check(&"name = s1\ndata_dir = \"/other\"", 0, SERVES);
+        let open = &own[..own.len() - 1];
+        check(&format!("{open} # the \"new\" disk"), 1, "s1.global would exit");
+        // Only a directory that exists shows that the file is that of another agent.
+        let other = "name = s1\ndata_dir = \"/opt/other\"";
+        check(&other, 0, "a configuration on the machine of s1.global");
+        fs::create_dir("/opt/other").unwrap();
+        let text = check(&other, 0, SERVES);
         assert!(!text.contains("was not read"), "{text}");
         check(
             &format!("data_dir = “{}“", &quoted[1..quoted.len() - 1]),
