@@ -109,6 +109,7 @@ const TABLE: &[Scenario] = &[
     row("address_taken",         EACH,      [3, 0], Encrypted, Serves,      strangers::address_taken),
     row("server_moved",          EACH,      [3, 0], Encrypted, Serves,      strangers::server_moved),
     row("server_moved_client",   &[Consul], [3, 1], Encrypted, Serves,      strangers::server_moved_client),
+    row("forgotten_client",      &[Consul], [3, 1], Encrypted, Refuses,     strangers::forgotten_client),
     row("moved_client",          &[Consul], [1, 1], Encrypted, Refuses,     lookalikes::moved_client),
     row("unseen_move",           &[Consul], [1, 1], Encrypted, Refuses,     lookalikes::unseen_move),
 ];

@@ -380,7 +380,7 @@ pub(super) fn unseen_move(site: &mut Site) -> Option<Duration> {
     site.start_agents(&["c1"]);
     site.wait_for_refusal("s1", &["c1"]);
     site.guard("s1").wait_for("have lost its snapshot");
-    site.join("s1", "c1");
+    site.join_refused_client(&["s1"]);
     site.client_serves(Instant::now()).expect("a join by hand brings the client back");
     None
 }

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use test_support::{Pool, holds_within, wait_until};
 
 use super::Site;
-use super::servers::ALL;
+use super::servers::{ALL, LAST_GOSSIP};
+use crate::common::guard::alive_on_record;
 
 const OURS: [&str; 2] = ["s1", "s2"];
 /// How long the clusters must stay apart after ours serves. Guards ask each missing node several times in it.
@@ -42,24 +43,50 @@ pub(super) fn server_moved(site: &mut Site) -> Option<Duration> {
 
 /// `s3` has moved into another cluster while the client was down, and the other servers run.
 pub(super) fn server_moved_client(site: &mut Site) -> Option<Duration> {
-    site.form();
-    site.power_off(&["c1"]);
-    site.stop_guard("s3");
-    site.cluster["s3"].leave();
-    // Agents send gossip to a node that has left for a while, but not after their restart.
-    wait_until("s3 is removed", || site.cluster["s1"].voters().len() == OURS.len());
-    site.power_off(&OURS);
-    site.lose_snapshots(&["s1", "s2", "s3", "c1"]);
-    for name in OURS {
-        site.cluster[name].configure_retry_join(&Value::Null);
-    }
-    site.boot(&OURS);
-    site.cluster["s1"].wait_join(&site.cluster["s2"]);
-    site.cluster.assert_serves(&OURS);
+    remove_s3_unseen_by_client(site);
+    let removed = Instant::now();
+    wait_until("the servers no longer gossip with s3", || removed.elapsed() > LAST_GOSSIP);
     move_s3(site);
     let since = Instant::now();
     site.boot(&["c1"]);
     watch(site, |site| site.client_serves(since))
+}
+
+/// As [`server_moved_client`], but the other servers have restarted, and so no longer list the client.
+///
+/// The client then looks like one that was [reset for another cluster](super::lookalikes::unseen_move).
+pub(super) fn forgotten_client(site: &mut Site) -> Option<Duration> {
+    remove_s3_unseen_by_client(site);
+    for name in OURS {
+        wait_until("the guard has seen the client fail", || {
+            !alive_on_record(&site.cluster[name].dir).contains("c1")
+        });
+    }
+    site.power_off(&OURS);
+    site.lose_snapshots(&OURS);
+    site.boot(&OURS);
+    site.join("s1", "s2");
+    site.cluster.assert_serves(&OURS);
+    move_s3(site);
+    site.separate(&OURS, &["c1"]);
+    site.boot(&["c1"]);
+    site.wait_for_refusal("c1", &["s3"]);
+    site.wait_for_refusal("c1", &OURS);
+    site.wait_for_refusal("s1", &["c1"]);
+    site.join_refused_client(&OURS);
+    let served = watch(site, |site| site.client_serves(Instant::now()));
+    served.expect("a join by hand brings the client back");
+    None
+}
+
+/// Lets `s3` leave while the client is down. Both lose their snapshots.
+fn remove_s3_unseen_by_client(site: &mut Site) {
+    site.form();
+    site.power_off(&["c1"]);
+    site.stop_guard("s3");
+    site.cluster["s3"].leave();
+    wait_until("s3 is removed", || site.cluster["s1"].voters().len() == OURS.len());
+    site.lose_snapshots(&["s3", "c1"]);
 }
 
 fn move_s3(site: &mut Site) {

@@ -18,6 +18,18 @@ impl Site {
         }
     }
 
+    /// Checks that the guards have kept `c1` from these servers, and joins it by hand. Guards may then join them, too.
+    #[track_caller]
+    pub(in crate::guard::outages) fn join_refused_client(&mut self, servers: &[&str]) {
+        assert_eq!(self.wrong_joins(), 0, "a guard has joined the client");
+        assert_eq!(self.cluster["c1"].members(Pool::Lan).len(), 1, "the client is not alone");
+        for name in servers.iter().chain(&["c1"]) {
+            let own = self.cluster[*name].gossip_addr().to_string();
+            self.strangers.retain(|(addr, _)| *addr != own);
+        }
+        self.join(servers[0], "c1");
+    }
+
     /// Waits until a guard has printed and counted its refusal of one of these strangers.
     #[track_caller]
     pub(in crate::guard::outages) fn wait_for_refusal(&self, guard: &str, strangers: &[&str]) {
