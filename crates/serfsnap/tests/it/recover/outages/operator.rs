@@ -113,7 +113,7 @@ impl Operator {
         Ok(())
     }
 
-    /// Undoes a recovery whose newest server was lost before any start, for which `doctor` must name the kept logs.
+    /// Undoes a recovery whose newest server was lost before its start, for which `doctor` must name the kept logs.
     pub(super) fn undo(&mut self, site: &Site<'_>) -> Result<(), String> {
         let advice = self.doctor(site);
         for name in site.servers() {
@@ -128,8 +128,9 @@ impl Operator {
                 let undo =
                     |flags: &[String]| run(site, &["recover", "--yes", "--undo", &path], flags);
                 let (mut code, mut output) = undo(&[]);
-                // The condition of this offer is true: no server has started since.
-                if output.contains("\nIf no server has started since") {
+                // Neither offer gives up a write: no server has started since, or none has found a leader.
+                let harmless = ["\nIf no server has started since", "this server has none\n"];
+                if harmless.iter().any(|offer| output.contains(offer)) {
                     let consent = output.split_whitespace().last().unwrap().replace('\'', "");
                     (code, output) = undo(&[consent]);
                 }
