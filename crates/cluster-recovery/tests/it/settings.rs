@@ -293,9 +293,11 @@ fn a_broken_configuration_still_shows_its_directory() {
     check(&["name = s1\n# data_dir = \"@\"\ndata_dir = \"@/a\""], Some("a"));
     check(&["{\n\"name\": s1,\n  \"data_dir\": \"@/a\",\n}"], Some("a"));
     check(&["{\"name\": s1, \"data_dir\": \"@/a\", \"region\": \"eu\"}"], Some("a"));
+    check(&["data_dir: '@/a' # b"], Some("a"));
     let names = ["a", "a#1", "a b", "a'b", "a, b", "a \\\"b\\\"", "a\\\\"];
     for name in names.into_iter().filter(|name| cfg!(unix) || !name.contains('\\')) {
         let expect: String = serde_json::from_str(&format!("\"{name}\"")).unwrap();
+        check(&[&format!("name = s1\ndata_dir = \"@/{name}\" # it's \"new\"")], Some(&expect));
         for (open, close) in [("", ""), ("“", "”"), ("\"", ""), ("'", "'"), ("\"", "\";")] {
             for comment in ["", " # it's", " # the \"new\" disk", " // was \"@/a\""] {
                 for earlier in ["", "name = s1\n"] {
