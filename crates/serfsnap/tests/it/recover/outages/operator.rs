@@ -128,7 +128,7 @@ impl Operator {
                 let undo =
                     |flags: &[String]| run(site, &["recover", "--yes", "--undo", &path], flags);
                 let (mut code, mut output) = undo(&[]);
-                // Neither offer gives up a write: no server has started since, or none has found a leader.
+                // Neither offer gives up a write: no server has started since, or this one has no new entries.
                 let harmless = ["\nIf no server has started since", "this server has none\n"];
                 if harmless.iter().any(|offer| output.contains(offer)) {
                     let consent = output.split_whitespace().last().unwrap().replace('\'', "");
