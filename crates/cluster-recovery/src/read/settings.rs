@@ -17,6 +17,8 @@ use crate::facts::Product;
 const MAX_STORED_BYTES: usize = 16 << 20;
 /// The memory that a value needs beside its text and its key, at most.
 const OVERHEAD_BYTES: usize = 192;
+/// The settings `data_dir` in a faulty file that are tried, which bounds the time.
+const MAX_DATA_DIRS: usize = 32;
 /// The places in a faulty line that are tried as the end of its path, which bounds the time.
 const MAX_PATH_ENDS: usize = 32;
 /// The block that a later file of Nomad replaces as a whole, in place of merging its settings.
@@ -119,22 +121,27 @@ impl Settings {
         paths.iter().flat_map(|path| setting_files::paths(path).unwrap_or_default()).collect()
     }
 
-    /// Returns the [`data_dir`](Self::data_dir) of a configuration that the agent refuses, if that directory exists.
+    /// Returns each directory that may be the [`data_dir`](Self::data_dir) of a configuration that the agent refuses.
     ///
-    /// It passes over the faults. If they hide or distort the setting, it looks for a line with its name.
+    /// The likeliest one is first. Faults can hide or distort the setting, so each line with its name counts, too.
     /// A path that does not exist may be misread, and so is no sign that the configuration is that of another agent.
     #[must_use]
-    pub fn data_dir_despite_faults(path: &Path) -> Option<String> {
-        let (mut settings, mut in_line) = (Self::default(), None);
+    pub fn data_dirs_despite_faults(path: &Path) -> Vec<String> {
+        let (mut settings, mut found) = (Self::default(), Vec::new());
         for (path, bytes) in load(path).into_iter().flatten() {
             let bytes = match utf16(&bytes) {
                 Some(encoding) => encoding.decode(&bytes).0.into_owned().into_bytes(),
                 None => bytes,
             };
             drop(settings.add(&path, &bytes));
-            in_line = String::from_utf8_lossy(&bytes).lines().find_map(data_dir_in).or(in_line);
+            let text = String::from_utf8_lossy(&bytes);
+            let values = text.lines().flat_map(after_data_dir).take(MAX_DATA_DIRS);
+            found.splice(..0, values.filter_map(directory_at_start));
         }
-        settings.data_dir().filter(|it| Path::new(it).is_dir()).map(Into::into).or(in_line)
+        found.splice(..0, settings.data_dir().filter(|it| Path::new(it).is_dir()).map(Into::into));
+        let mut seen = BTreeSet::new();
+        found.retain(|directory| seen.insert(directory.clone()));
+        found
     }
 
     /// Adds the content of one more file. Errors name it as `path`.
@@ -323,19 +330,23 @@ fn drop_replaced(nodes: &mut Vec<Node>) {
     nodes.reverse();
 }
 
-/// Returns the directory after `data_dir` in a line that is no comment, whichever quotes and signs it has or lacks.
+/// Returns the rest of a line after each `data_dir` that is not in a comment.
+fn after_data_dir(line: &str) -> impl Iterator<Item = &str> {
+    let comment = if line.trim_start().starts_with("//") { Some(0) } else { line.find('#') };
+    let names = line[..comment.unwrap_or(line.len())].match_indices("data_dir");
+    names
+        .filter(|(at, _)| !line[..*at].ends_with(|c: char| c.is_alphanumeric() || c == '_'))
+        .map(|(at, name)| &line[at + name.len()..])
+}
+
+/// Returns the directory at the start of a text, whichever quotes and signs it has or lacks.
 ///
 /// A faulty line does not show where the path ends, so this takes the longest one that exists.
-fn data_dir_in(line: &str) -> Option<String> {
+fn directory_at_start(text: &str) -> Option<String> {
     const QUOTES: &str = "\"'`‘’“”„";
-    let (before, after) = line.split_once("data_dir")?;
-    let is_other = before.ends_with(|c: char| c.is_alphanumeric() || c == '_');
-    if is_other || before.contains('#') || before.trim_start().starts_with("//") {
-        return None;
-    }
     let is_sign =
         |c: char, signs: &str| c.is_whitespace() || QUOTES.contains(c) || signs.contains(c);
-    let value = after.trim_start_matches(|c| is_sign(c, "=:["));
+    let value = text.trim_start_matches(|c| is_sign(c, "=:["));
     let ends = value.match_indices(|c| is_sign(c, "#,;]}")).map(|(end, _)| end);
     ends.chain([value.len()])
         .take(MAX_PATH_ENDS)

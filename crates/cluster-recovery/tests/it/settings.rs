@@ -285,7 +285,7 @@ fn a_broken_configuration_still_shows_its_directory() {
             fs::write(dir.path().join(format!("{number}.hcl")), text).unwrap();
         }
         assert!(Settings::read(&[dir.path().into()]).unwrap_err().stops_agent(), "{files:?}");
-        let shown = Settings::data_dir_despite_faults(dir.path()).map(PathBuf::from);
+        let shown = Settings::data_dirs_despite_faults(dir.path()).first().map(PathBuf::from);
         assert_eq!(shown, expect.map(|name| top.path().join(name)), "{files:?}");
     };
     check(&["data_dir = \"@/a\"\nserver {"], Some("a"));
@@ -322,7 +322,7 @@ fn a_file_in_utf16_is_named_as_such_and_shows_its_directory() {
             fs::write(dir.path().join("a.hcl"), bytes).unwrap();
             let error = Settings::read(&[dir.path().into()]).unwrap_err();
             assert!(error.to_string().contains("is in UTF-16") && error.stops_agent(), "{error}");
-            assert_eq!(Settings::data_dir_despite_faults(dir.path()).as_deref(), data.to_str());
+            assert_eq!(Settings::data_dirs_despite_faults(dir.path()), [data.to_str().unwrap()]);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod usual;
 
+use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
@@ -24,6 +25,8 @@ pub struct Configs {
     /// Those in the usual places that leave `data_dir` to a flag. Each belongs to the directories of its package.
     of_packages: Vec<(Product, Config)>,
     unread: Vec<Unread>,
+    /// The single files in the usual places that an agent refuses.
+    faulty_files: Vec<Unread>,
     /// The arguments of `--config`.
     arguments: Vec<OsString>,
 }
@@ -56,6 +59,18 @@ struct Unread {
     directory: Option<PathBuf>,
     fault: String,
     stops_agent: bool,
+}
+
+impl Unread {
+    /// Returns whether its file is one of those that were read. A fault begins with the path of its file.
+    fn is_in(&self, files: &ConfigFiles) -> bool {
+        files.read.iter().any(|file| self.fault.starts_with(file))
+    }
+
+    /// Returns whether it shows a directory as its `data_dir`, or the folder `server` in it as Nomad's `server.data_dir`.
+    fn names(&self, directory: &Path) -> bool {
+        self.directory.as_ref().is_some_and(|own| is_for(own, directory) || is_for(directory, own))
+    }
 }
 
 impl Configs {
@@ -99,6 +114,7 @@ impl Configs {
                 for guess in usual::guesses(product) {
                     configs.add_usual(product, guess);
                 }
+                configs.faulty_files.extend(usual::faulty_files(product));
             }
         }
         Ok(configs)
@@ -142,6 +158,11 @@ impl Configs {
             datacenter(other).is_some_and(|theirs| own != Some(theirs))
         });
         let mut files = own.files.clone();
+        for unread in self.faulty_files.iter().filter(|unread| unread.names(directory)) {
+            if !unread.is_in(&files) && !files.left_out.contains(&unread.fault) {
+                files.left_out.push(unread.fault.clone());
+            }
+        }
         files.rival = rival.map(|other| other.files.read.clone()).unwrap_or_default();
         files
     }
@@ -223,7 +244,7 @@ impl Configs {
         })
     }
 
-    /// Returns the fault of a configuration that the agent of a directory may load, if none was read for it.
+    /// Returns the fault of a configuration that the agent of a directory may load, if no whole one was read for it.
     ///
     /// One without a `data_dir` is certain only for the usual directories. Any other may be a copy from elsewhere.
     pub(super) fn unread(
@@ -231,14 +252,16 @@ impl Configs {
         directory: &Path,
         product: Option<Product>,
     ) -> Option<UnreadConfig> {
-        if self.of(directory).is_some() || archive::contains(directory) {
+        let read = self.of(directory);
+        if read.is_some_and(Settings::describes_agent) || archive::contains(directory) {
             return None;
         }
         let is_usual =
             layout::USUAL_DIRECTORIES.iter().any(|usual| is_for(Path::new(usual), directory));
-        let faults = self.unread.iter().filter_map(|unread| {
+        let folders = self.unread.iter().filter(|_| read.is_none());
+        let faults = folders.chain(&self.faulty_files).filter_map(|unread| {
             let is_own = match &unread.directory {
-                Some(own) => is_for(own, directory).then_some(true)?,
+                Some(_) => unread.names(directory).then_some(true)?,
                 None => (product == Some(unread.product)).then_some(is_usual)?,
             };
             let mut found = UnreadConfig::default();
@@ -250,9 +273,18 @@ impl Configs {
 
     /// Prints why each configuration was not read, unless it is in these facts, whose plan says so.
     pub fn warn_of_unread(&self, judged: &[&Facts]) {
-        let said = judged.iter().filter_map(|facts| facts.details.unread_config.as_ref());
-        for Unread { fault, .. } in &self.unread {
-            if said.clone().all(|unread| unread.fault != *fault) {
+        let mut said = BTreeSet::new();
+        for Facts { details, .. } in judged {
+            said.extend(details.unread_config.iter().map(|unread| &unread.fault));
+            said.extend(&details.config_files.left_out);
+        }
+        let configs = self.read.iter().map(|(_, config)| config);
+        let configs = configs.chain(self.of_packages.iter().map(|(_, config)| config));
+        let is_unused = |it: &&Unread| !configs.clone().any(|config| it.is_in(&config.files));
+        for Unread { fault, .. } in
+            self.unread.iter().chain(self.faulty_files.iter().filter(is_unused))
+        {
+            if said.insert(fault) {
                 print_error(&format_args!("{fault}; it is not used"));
             }
         }
@@ -301,6 +333,8 @@ impl Configs {
 
     /// Adds a configuration that the command line does not name. It may be that of another agent, so a fault is no error.
     fn add_usual(&mut self, product: Product, guess: Guess) {
+        let second = guess.second.and_then(|it| Some((it.settings.data_dir()?.into(), it)));
+        self.read.extend(second);
         match (guess.config, guess.directory) {
             (Ok(config), Some(directory)) => self.read.push((directory, config)),
             (Ok(config), None) => self.of_packages.push((product, config)),

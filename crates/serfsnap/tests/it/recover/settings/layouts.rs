@@ -27,6 +27,7 @@ const NOMAD_SERVER: &str = "server { enabled = true }";
 const PACKAGE: &str = "# datacenter = \"example\"\ndata_dir = \"/opt/consul\"";
 const SERVICE: &str = r#"{"service": {"name": "shop", "port": 8080}}"#;
 const JOB: &str = "variable \"tag\" {\n  type = string\n}\njob \"report\" {}";
+const UNQUOTED: &str = "data_dir = $data";
 const OLD_CONSUL: &str = r#"{"data_dir": "$data", "server": true, "bind_addr": "10.0.9.9"}"#;
 
 /// A path and its content.
@@ -121,6 +122,8 @@ fn a_faulty_file_beside_a_whole_configuration_is_a_question_whose_command_leads_
         &[
             Layout("/opt/nomad/data", &[OWN_NOMAD], &[("/etc/nomad.d/report.hcl", JOB)]),
             Layout("/opt/nomad/data", &[OWN_NOMAD], &[("/etc/nomad.d/template.hcl", TEMPLATE)]),
+            Layout("/opt/nomad", &[("/etc/nomad/a.hcl", NOMAD)], &[(OWN_NOMAD.0, UNQUOTED)]),
+            Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL)], &[(MANAGED.0, UNQUOTED)]),
             Layout("/opt/consul", &[MANAGED], &[(SHOP.0, "{\"service\": ")]),
             // The agent may load either folder, and one would take it to another datacenter.
             Layout(
@@ -162,6 +165,94 @@ fn an_agent_would_exit_if_it_needs_the_faulty_file() {
             assert!(text.contains("would exit"), "{text}");
         },
     );
+}
+
+#[test]
+fn a_faulty_file_counts_for_each_directory_that_it_names() {
+    const NEW: &str = "/opt/new";
+    const A: &str = "/etc/nomad.d/a.hcl";
+    const B: &str = "/etc/nomad.d/b.hcl";
+    const OLD: &str = "data_dir = \"/opt/nomad\", server { enabled = true }";
+    const BELOW: &str = "data_dir = \"/opt/nomad\"\nserver {\ndata_dir = $data/server\n}";
+    const IN_ONE_LINE: &str = r#"{"data_dir": "/opt/nomad", "server": {"data_dir": $data/server}}"#;
+    const OLD_OF_PACKAGE: File =
+        (OF_PACKAGE.0, "data_dir = \"/opt/consul\"\ndatacenter = \"north\"\nserver = true");
+    for_each_layout(
+        &[
+            Layout(NEW, &[], &[(B, UNQUOTED), (A, OLD)]),
+            Layout(NEW, &[], &[(A, UNQUOTED), (B, OLD)]),
+            Layout(NEW, &[], &[(B, UNQUOTED), (A, "data_dir = \"/opt/nomad\"")]),
+            Layout(NEW, &[], &[(A, "data_dir = \"$data\", region = [1]"), (B, OLD)]),
+            Layout(NEW, &[], &[(A, "data_dir = \"/opt/nomad\"\ndata_dir = $data")]),
+            Layout(NEW, &[], &[(A, BELOW)]),
+            Layout(NEW, &[], &[(A, IN_ONE_LINE)]),
+            Layout("/var/lib/consul", &[], &[(MANAGED.0, "{\"data_dir\": $data}"), OLD_OF_PACKAGE]),
+        ],
+        |site, layout| {
+            site.install(layout, 1, 1);
+            site.on(1, &format!("serfsnap facts {} > s1.json", layout.0), 0);
+            for (host, input) in [("s1", layout.0), ("operator", "s1.json")] {
+                let text = site.printed(host, &format!("serfsnap doctor {LOST} {input}"), 1);
+                let fatal = format!("would exit: {}, line ", layout.2[0].0);
+                assert!(text.contains(&fatal), "{layout:?}: {text}");
+            }
+        },
+    );
+}
+
+#[test]
+fn a_faulty_file_of_a_second_agent_is_a_question_for_the_first() {
+    const SYNTAX: File = ("/etc/nomad.d/z.hcl", "data_dir = \"/opt/nomad\"\nname = second");
+    const SETTING: File = (SYNTAX.0, "data_dir = \"/opt/nomad\"\nregion = [1]");
+    for_each_layout(
+        &[
+            Layout("/opt/new", &[OWN_NOMAD], &[SYNTAX]),
+            Layout("/opt/new", &[OWN_NOMAD], &[SETTING]),
+        ],
+        |site, layout| {
+            site.install(layout, 1, 1);
+            let text = site.on(1, &format!("serfsnap doctor {LOST} {}", layout.0), 2);
+            assert!(text.contains("z.hcl, line 2"), "{text}");
+            site.on(1, pasted(&text, "serfsnap doctor "), 1);
+        },
+    );
+}
+
+#[test]
+fn a_faulty_file_that_names_no_directory_is_a_warning_without_a_whole_configuration() {
+    const OLD: File = (OWN_NOMAD.0, "data_dir = \"/opt/nomad\", server { enabled = true }");
+    const TYPO: File = ("/etc/nomad.d/z.hcl", "data_dir = /opt/nwe");
+    const MANAGED_TYPO: File = (MANAGED.0, "{\"data_dir\": /opt/consl}");
+    const PART: File = (OF_PACKAGE.0, "data_dir = \"$data\"\ndatacenter = \"north\"");
+    for_each_layout(
+        &[
+            Layout("/opt/new", &[], &[TYPO, OLD]),
+            Layout("/opt/consul", &[], &[MANAGED_TYPO]),
+            Layout("/opt/consul", &[SHOP], &[MANAGED_TYPO]),
+            Layout("/opt/consul", &[PART], &[MANAGED_TYPO]),
+        ],
+        |site, layout| {
+            for n in ALL {
+                site.install(layout, n, 1);
+                site.on(n, &format!("serfsnap facts {} > s{n}.json", layout.0), 0);
+            }
+            let text = site.printed("operator", "serfsnap doctor s?.json", 0);
+            assert!(text.contains("was not read"), "{layout:?}: {text}");
+            assert_eq!(text.matches(layout.2[0].0).count(), 1, "{layout:?}: {text}");
+        },
+    );
+}
+
+#[test]
+fn a_faulty_file_of_another_directory_is_still_named() {
+    const OTHER: File = (OWN_NOMAD.0, "data_dir = \"/opt/nomad\", server { enabled = true }");
+    const FAULTY: File = ("/etc/nomad.d/z.hcl", "data_dir = /opt/nomad\ndata_dir = /opt");
+    for_each_layout(&[Layout("/opt/new", &[], &[OTHER, FAULTY])], |site, layout| {
+        site.install(layout, 1, 1);
+        let text = site.on(1, &format!("serfsnap doctor {LOST} {}", layout.0), 1);
+        assert!(text.contains("; it is not used") && !text.contains("would exit"), "{text}");
+        assert_eq!(text.matches(FAULTY.0).count(), 1, "{text}");
+    });
 }
 
 #[test]
