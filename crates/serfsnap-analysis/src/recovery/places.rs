@@ -68,8 +68,11 @@ impl Unread {
     }
 
     /// Returns whether it shows a directory as its `data_dir`, or the folder `server` in it as Nomad's `server.data_dir`.
-    fn names(&self, directory: &Path) -> bool {
-        self.directory.as_ref().is_some_and(|own| is_for(own, directory) || is_for(directory, own))
+    ///
+    /// The directory of the other product does not count: a job of Nomad can contain a configuration of Consul.
+    fn names(&self, directory: &Path, product: Option<Product>) -> bool {
+        let is_named = |own: &PathBuf| is_for(own, directory) || is_for(directory, own);
+        product.is_none_or(|it| it == self.product) && self.directory.as_ref().is_some_and(is_named)
     }
 }
 
@@ -158,7 +161,7 @@ impl Configs {
             datacenter(other).is_some_and(|theirs| own != Some(theirs))
         });
         let mut files = own.files.clone();
-        for unread in self.faulty_files.iter().filter(|unread| unread.names(directory)) {
+        for unread in self.faulty_files.iter().filter(|unread| unread.names(directory, product)) {
             if !unread.is_in(&files) && !files.left_out.contains(&unread.fault) {
                 files.left_out.push(unread.fault.clone());
             }
@@ -261,7 +264,7 @@ impl Configs {
         let folders = self.unread.iter().filter(|_| read.is_none());
         let faults = folders.chain(&self.faulty_files).filter_map(|unread| {
             let is_own = match &unread.directory {
-                Some(_) => unread.names(directory).then_some(true)?,
+                Some(_) => unread.names(directory, product).then_some(true)?,
                 None => (product == Some(unread.product)).then_some(is_usual)?,
             };
             let mut found = UnreadConfig::default();

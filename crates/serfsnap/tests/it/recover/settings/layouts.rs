@@ -48,6 +48,8 @@ const OF_PACKAGED_CONSUL: &[Layout] = &[
     Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL)], &[(MANAGED.0, OLD_CONSUL)]),
     Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL)], &[(MANAGED.0, "{")]),
     Layout("/opt/consul", &[SHOP], &[]),
+    // A job of Nomad that names the directory.
+    Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL)], &[("/etc/nomad/job.hcl", UNQUOTED)]),
 ];
 
 const OF_MANAGED_CONSUL: &[Layout] = &[
