@@ -275,12 +275,11 @@ impl Engine {
 
     /// Handles that the host begins to close the log. Call it before the last [`request_sync`](Self::request_sync).
     ///
-    /// The order of contacts is recorded, expired nodes are dropped, and no more missing nodes fail. A request starts the
-    /// rewrite of a stale log at once, however many have failed.
+    /// The order of contacts is recorded, and no more missing nodes fail. A request starts the rewrite of a stale log at
+    /// once, however many have failed.
     pub fn handle_close(&mut self) {
         self.catch_up();
         self.recorder.end_sightings(self.deferred.now);
-        self.recorder.forget_all_old(self.deferred.now);
         self.recorder.missing = None;
         self.recorder.rewrite.is_closing = true;
     }

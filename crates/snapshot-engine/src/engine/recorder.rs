@@ -202,14 +202,6 @@ impl Recorder {
         self.state.alive.joined().map(|(name, addr)| Member::trusted(name, addr))
     }
 
-    /// Drops all failed nodes that have expired. A run may have no join that is late enough for that.
-    pub(super) fn forget_all_old(&mut self, now: Now) {
-        if !self.left {
-            self.forget_old(now, usize::MAX);
-            self.check_overflow(now);
-        }
-    }
-
     fn join(&mut self, now: Now, member: Member<'_>) {
         let record = Record::Alive { name: member.name(), addr: member.addr() };
         let removal = Record::NotAlive { name: member.name() };
@@ -224,7 +216,7 @@ impl Recorder {
         }
         self.state.alive.note_join(&change);
         self.acquaintance.meet(now.instant, member.name().as_bytes());
-        self.forget_old(now, FORGOTTEN_PER_JOIN);
+        self.forget_old(now);
     }
 
     pub(super) fn fail(&mut self, now: Now, member: Member<'_>) {
@@ -255,11 +247,11 @@ impl Recorder {
         }
     }
 
-    /// Drops at most this many failed nodes that are older than the retention.
-    fn forget_old(&mut self, now: Now, max: usize) {
+    /// Drops some failed nodes that are older than the retention. Only a join calls it, so an isolated host keeps them all.
+    fn forget_old(&mut self, now: Now) {
         let Some(met) = self.acquaintance.first_met() else { return };
         let retention = self.policy.failed_retention;
-        for _ in 0..max {
+        for _ in 0..FORGOTTEN_PER_JOIN {
             let Some((failure, name)) = self.state.failed.oldest() else { return };
             let is_spared = failure.seen.is_none() && now.instant < met + GRACE.min(retention);
             if self.failure_clock.age(now, failure) <= retention || is_spared {

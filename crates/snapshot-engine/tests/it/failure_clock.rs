@@ -97,15 +97,17 @@ fn a_wrong_date_at_the_start_drops_no_node_if_it_is_corrected_within_an_hour() {
 }
 
 #[test]
-fn a_close_drops_all_expired_nodes_unless_the_run_was_short_or_had_no_peer() {
-    for (has_peer, time, expect) in [(true, 2 * HOUR, 0), (true, HOUR / 2, 9), (false, 2 * HOUR, 9)]
-    {
+fn a_close_keeps_the_expired_nodes_as_a_kill_does() {
+    for is_cut_off in [false, true] {
         let mut driver = open(&three_days(), &[START.0 - 100 * HOUR_MS; 9], START);
-        driver.join(if has_peer { "you" } else { "me" }, "2.2.2.2:2");
-        driver.advance(time);
+        driver.join("you", "2.2.2.2:2");
+        if is_cut_off {
+            driver.fail_member("you");
+        }
+        driver.advance(100 * HOUR);
         driver.engine.handle_close();
         driver.assert_settled();
-        assert_eq!(driver.reopened().failed_len(), expect, "{has_peer} {time:?}");
+        assert_eq!(driver.reopened().failed_len(), 9 + usize::from(is_cut_off));
     }
 }
 
