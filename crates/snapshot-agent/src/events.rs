@@ -139,42 +139,20 @@ fn remember(
     addr: &str,
 ) -> Result<(), InvalidMember> {
     let member = Member::new(name.as_bytes(), addr.as_bytes())?;
-    if let Some(event) = record_of(change, member) {
-        record(agent, event);
-    }
+    record(agent, record_of(change, member));
     Ok(())
 }
 
-const fn record_of(change: MemberEventType, member: Member<'_>) -> Option<Record<'_>> {
+const fn record_of(change: MemberEventType, member: Member<'_>) -> Record<'_> {
     match change {
-        MemberEventType::Join => Some(Record::MemberJoin(member)),
-        MemberEventType::Leave => Some(Record::MemberLeave(member)),
-        MemberEventType::Failed => Some(Record::MemberFailed(member)),
-        MemberEventType::Update => Some(Record::MemberUpdate(member)),
-        // The engine forgets a failed node after a day, but a partition can last longer.
-        MemberEventType::Reap => None,
+        MemberEventType::Join => Record::MemberJoin(member),
+        MemberEventType::Leave => Record::MemberLeave(member),
+        MemberEventType::Failed => Record::MemberFailed(member),
+        MemberEventType::Update => Record::MemberUpdate(member),
+        MemberEventType::Reap => Record::MemberReap(member),
     }
 }
 
 pub(crate) fn record(agent: &Agent, event: Record<'_>) -> Position {
     agent.recording.time(|| agent.log.record(event))
-}
-
-#[cfg(test)]
-mod tests {
-    use MemberEventType::{Failed, Join, Leave, Reap};
-
-    use super::*;
-
-    #[test]
-    fn a_failed_node_that_the_engine_has_forgotten_is_still_dialled() {
-        for (end, wanted) in [(Failed, 1), (Leave, 0)] {
-            let (log, member) =
-                (snapshot_io::Snapshotter::in_memory(), Member::of("b", "h:1").unwrap());
-            for event in [Join, end, Reap].into_iter().filter_map(|it| record_of(it, member)) {
-                log.record(event);
-            }
-            assert_eq!(log.rejoin().wanted(), wanted);
-        }
-    }
 }

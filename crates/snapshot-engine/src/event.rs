@@ -21,9 +21,10 @@ pub enum Event<'a> {
     MemberUpdate(Member<'a>),
     /// The member failed. Its address is kept as a last resort.
     MemberFailed(Member<'a>),
-    /// The member left on purpose. Its address is ignored.
+    /// The member left on purpose, and is forgotten. Its address is ignored.
     MemberLeave(Member<'a>),
-    /// The cluster has forgotten the member. Its address is ignored.
+    /// The gossip engine has forgotten the member, which may still run behind a partition. So a failed node stays, and an
+    /// alive one fails. The address in the event is ignored.
     MemberReap(Member<'a>),
     /// A user event with this Lamport time was handled. Ignored unless it is newer than the last one.
     User(LamportTime),

@@ -64,7 +64,11 @@ impl Ledger {
                 if known { vec![] } else { vec![[b"alive: ", name, b" ", addr].concat()] }
             }
             Event::MemberFailed(member) => self.failed(member, wall),
-            Event::MemberLeave(member) | Event::MemberReap(member) => {
+            Event::MemberReap(member) if model.alive.contains_key(parts(member).0) => {
+                self.failed(member, wall)
+            }
+            Event::MemberReap(_) => vec![],
+            Event::MemberLeave(member) => {
                 let (name, _) = parts(member);
                 let known = model.alive.contains_key(name) || model.failed.contains_key(name);
                 if known { vec![[b"not-alive: ", name].concat()] } else { vec![] }

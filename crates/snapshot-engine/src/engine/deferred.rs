@@ -57,7 +57,7 @@ impl Deferred {
         }
         let (member, is_alive) = match event {
             Event::MemberJoin(member) | Event::MemberUpdate(member) => (member, true),
-            Event::MemberLeave(member) | Event::MemberReap(member) => (member, false),
+            Event::MemberLeave(member) => (member, false),
             _ => return false,
         };
         let name_start = self.text.len();

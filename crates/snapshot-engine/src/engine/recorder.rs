@@ -127,8 +127,11 @@ impl Recorder {
             _ if self.left => return Dropped::Left.into(),
             Event::MemberJoin(member) | Event::MemberUpdate(member) => self.join(now, member),
             Event::MemberFailed(member) => self.fail(now, member),
-            Event::MemberLeave(member) | Event::MemberReap(member) => {
+            Event::MemberLeave(member) => {
                 self.record(now, &Record::NotAlive { name: member.name() });
+            }
+            Event::MemberReap(member) if self.state.addr_of(member.name()).is_some() => {
+                self.fail(now, member);
             }
             Event::User(time) if Some(time) > self.state.last_event() => {
                 self.record_clock(now, &Record::EventClock(time));
@@ -136,7 +139,7 @@ impl Recorder {
             Event::Query(time) if Some(time) > self.state.last_query() => {
                 self.record_clock(now, &Record::QueryClock(time));
             }
-            Event::User(_) | Event::Query(_) => {}
+            Event::MemberReap(_) | Event::User(_) | Event::Query(_) => {}
             Event::Coordinate(coordinate) => self.record(now, &Record::Coordinate(coordinate)),
             Event::Leave => self.leave(now),
         }

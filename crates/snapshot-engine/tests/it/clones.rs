@@ -34,8 +34,8 @@ fn fail<'a>(member: &Member<'a>) -> Event<'a> {
     Event::MemberFailed(*member)
 }
 
-fn reap<'a>(member: &Member<'a>) -> Event<'a> {
-    Event::MemberReap(*member)
+fn leave<'a>(member: &Member<'a>) -> Event<'a> {
+    Event::MemberLeave(*member)
 }
 
 #[derive(Clone)]
@@ -110,7 +110,7 @@ fn check(name_bytes: usize, steps: &[Step]) -> Vec<String> {
 }
 
 fn step(nodes: usize) -> impl Strategy<Value = Step> {
-    let kinds = prop::sample::select(vec![join as Kind, join, fail, reap]);
+    let kinds = prop::sample::select(vec![join as Kind, join, fail, leave]);
     let numbers = (0..nodes, prop_oneof![1..20_usize, 1..nodes]);
     let members = (kinds, numbers, prop_oneof![Just(1), Just(65_535)]);
     let failure = prop::sample::select(vec![Outcome::Failed, Outcome::NoSpace]);
@@ -149,8 +149,8 @@ fn a_clone_continues_a_burst_and_a_rewrite_of_nodes_in_large_pages() {
     for from in (0..NODES).step_by(500) {
         steps.extend([
             Step::Calls(15, Outcome::Done),
-            Step::Members(reap, from..from + 490, 1),
-            Step::Members(reap, NODES - from - 300..NODES - from, 1),
+            Step::Members(leave, from..from + 490, 1),
+            Step::Members(leave, NODES - from - 300..NODES - from, 1),
             Step::Members(join, from..from + 7, 65_535),
         ]);
     }

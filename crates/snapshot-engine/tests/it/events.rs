@@ -90,17 +90,18 @@ fn members() {
         &[Event::MemberFailed(a), join(a), Event::MemberFailed(moved)],
         "not-alive: a\n#@failed: a 1.1.1.1:1 NOW\nalive: a 1.1.1.1:1\nnot-alive: a\n#@failed: a 1.1.1.1:1 NOW",
     );
-    for gone in [Event::MemberLeave(moved), Event::MemberReap(moved)] {
-        check(alive, &[gone], "not-alive: a");
-        check(failed, &[gone], "not-alive: a");
-        check("", &[gone], "");
-        check(alive, &[gone, gone], "not-alive: a");
-        check(
-            alive,
-            &[Event::MemberFailed(a), gone],
-            "not-alive: a\n#@failed: a 1.1.1.1:1 NOW\nnot-alive: a",
-        );
-    }
+    let gone = Event::MemberLeave(moved);
+    check(alive, &[gone], "not-alive: a");
+    check(failed, &[gone], "not-alive: a");
+    check("", &[gone], "");
+    check(alive, &[gone, gone], "not-alive: a");
+    let fails = "not-alive: a\n#@failed: a 1.1.1.1:1 NOW";
+    check(alive, &[Event::MemberFailed(a), gone], &format!("{fails}\nnot-alive: a"));
+    let reap = Event::MemberReap(moved);
+    check(alive, &[reap, reap], fails);
+    check(alive, &[Event::MemberFailed(a), reap], fails);
+    check(failed, &[reap], "");
+    check(alive, &[gone, reap], "not-alive: a");
 }
 
 #[test]

@@ -150,7 +150,7 @@ fn nodes_that_stay_are_in_the_new_file_while_others_go() {
             assert!(number > 8, "only {number} slices");
             break;
         }
-        driver.reap(&name(number, 200));
+        driver.remove(&name(number, 200));
         driver.wait(500 * MS);
         driver.step().unwrap();
     }
@@ -167,7 +167,7 @@ fn records_during_a_slice_are_written_after_it() {
     // A node that was already read goes, and its record is due at once.
     while driver.count(Replace, Mark::default()) == 0 {
         if driver.calls.last() == Some(&Pause) {
-            driver.reap(&name(200 + pauses, 20));
+            driver.remove(&name(200 + pauses, 20));
             driver.engine.request_sync();
             pauses += 1;
         }
@@ -188,7 +188,7 @@ fn nodes_that_stay_are_in_the_new_file_while_nearly_all_go() {
     driver.run_to(Pause);
     // Their memory is compacted while most of it is still to be read.
     for number in (0..NODES).filter(|number| number % 8 != 0) {
-        driver.reap(&name(number, 40));
+        driver.remove(&name(number, 40));
     }
     driver.end();
     driver.run();

@@ -67,7 +67,7 @@ fn a_log_of_many_nodes_is_rewritten_at_twice_the_size_of_the_new_one() {
             let from = driver.mark();
             let name = format!("{:05}{}", number / 2 % 2, "n".repeat(len - 5));
             if number % 2 == 0 {
-                driver.reap(&name);
+                driver.remove(&name);
             } else {
                 driver.join(&name, "10.20.30.40:7946");
             }
@@ -150,7 +150,7 @@ fn growing_and_shrinking_need_no_extra_rewrites() {
     }
     assert!(driver.engine.stats().rewrites <= 2, "growing needs no rewrite");
     for number in 0..3000 {
-        driver.reap(&name(number));
+        driver.remove(&name(number));
         driver.advance(100 * MS);
     }
     let recorded = driver.written(LogFile::Log, from).len();

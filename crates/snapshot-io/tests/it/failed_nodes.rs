@@ -60,7 +60,7 @@ fn wall_clocks_of_1970_and_2106_change_nothing_at_open() {
 }
 
 #[test]
-fn nodes_that_return_leave_or_are_reaped_are_not_failed_after_a_restart() {
+fn failed_nodes_stay_after_a_reap_but_not_after_a_return_or_a_leave() {
     let mut storage = SimStorage::new();
     let mut stepper = open(&storage, NOW);
     for name in ["a", "b", "c", "d"] {
@@ -74,7 +74,7 @@ fn nodes_that_return_leave_or_are_reaped_are_not_failed_after_a_restart() {
     stepper.record(Event::MemberReap(member("c")));
     storage = end(stepper, &storage);
     let mut stepper = open(&storage, NOW);
-    assert_eq!(last_resorts(&mut stepper), ["d"]);
+    assert_eq!(last_resorts(&mut stepper), ["d", "c"]);
     let state = stepper.engine().state();
     let alive: Vec<_> = state.alive().map(|(name, addr)| format!("{name}@{addr}")).collect();
     assert_eq!(alive, ["a@10.0.0.9:7946"]);
@@ -97,7 +97,7 @@ fn nodes_dropped_by_a_lower_limit_do_not_return() {
     storage = end(stepper, &storage);
     let mut stepper = with_limit(&storage, 1);
     assert_eq!(last_resorts(&mut stepper), ["new"]);
-    stepper.record(Event::MemberReap(member("new")));
+    stepper.record(Event::MemberLeave(member("new")));
     assert!(last_resorts(&mut stepper).is_empty());
     storage = end(stepper, &storage);
     assert!(

@@ -94,6 +94,8 @@ fn a_rejoiner_learns_of_recorded_members() {
     log.record_all(&[Event::MemberFailed(b), Event::User(1.into()), Event::MemberFailed(c)]);
     assert_eq!(rejoiner.wanted(), 2);
     log.record_all(&[Event::MemberUpdate(b), Event::MemberReap(c)]);
+    assert_eq!(rejoiner.wanted(), 1, "it may run behind a partition");
+    log.record_all(&[Event::MemberLeave(c), Event::MemberReap(c)]);
     assert_eq!(rejoiner.wanted(), 0);
 }
 

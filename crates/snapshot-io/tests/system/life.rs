@@ -35,6 +35,7 @@ fn events_survive_a_restart() {
         }
         log.record(Event::MemberFailed(member("b", ADDR)));
         log.record(Event::MemberLeave(member("c", ADDR)));
+        log.record(Event::MemberLeave(member("d", ADDR)));
         log.record(Event::MemberReap(member("d", ADDR)));
         log.record(Event::MemberUpdate(member("a", &format!("10.0.0.7:{}", 1 + round))));
         log.record(Event::Clock(LamportTime(round * 10 + 11)));

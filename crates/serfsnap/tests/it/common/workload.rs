@@ -179,7 +179,8 @@ impl Workload {
             "member-join" | "member-update" if was.as_deref() != Some(addr.as_bytes()) => {
                 self.add_record(format!("alive: {name} {addr}"));
             }
-            "member-failed" if !had_failed => {
+            "member-reap" if was.is_none() => {}
+            "member-failed" | "member-reap" if !had_failed => {
                 if was.is_some() {
                     self.add_record(format!("not-alive: {name}"));
                 }
@@ -187,7 +188,7 @@ impl Workload {
                     was.map_or_else(|| addr.to_owned(), |was| String::from_utf8(was).unwrap());
                 self.add_record(format!("#@failed: {name} {addr} 0"));
             }
-            "member-leave" | "member-reap" if was.is_some() || had_failed => {
+            "member-leave" if was.is_some() || had_failed => {
                 self.add_record(format!("not-alive: {name}"));
             }
             _ => {}

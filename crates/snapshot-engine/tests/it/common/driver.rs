@@ -130,8 +130,8 @@ impl Driver {
         self.record(Event::MemberFailed(member(name, "9.9.9.9:9")))
     }
 
-    pub(crate) fn reap(&mut self, name: &str) -> Position {
-        self.record(Event::MemberReap(member(name, "9.9.9.9:9")))
+    pub(crate) fn remove(&mut self, name: &str) -> Position {
+        self.record(Event::MemberLeave(member(name, "9.9.9.9:9")))
     }
 
     /// Writes an event, so that the next ones wait for the pause between two writes, and forgets all calls so far.

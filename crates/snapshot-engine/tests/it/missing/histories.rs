@@ -31,6 +31,7 @@ enum Step {
     /// A node joins at one of two addresses.
     Join(&'static str, bool),
     Fail(&'static str),
+    Remove(&'static str),
     Reap(&'static str),
     /// All peers fail.
     Isolate,
@@ -122,6 +123,7 @@ impl Host {
                 self.record(name, Event::MemberJoin(member(name, &addr)));
             }
             Step::Fail(name) => self.record(name, Event::MemberFailed(member(name, "other:9"))),
+            Step::Remove(name) => self.record(name, Event::MemberLeave(member(name, "other:9"))),
             Step::Reap(name) => self.record(name, Event::MemberReap(member(name, "other:9"))),
             Step::Isolate => {
                 for name in self.rule.joined.clone().into_iter().filter(|name| *name != "own") {
@@ -166,7 +168,8 @@ impl Host {
                 self.nodes.failed.remove(key);
                 self.nodes.alive.insert(key.into(), member.addr().as_bytes().into());
             }
-            Event::MemberFailed(_) => self.fail(key, self.driver.now.wall.0),
+            Event::MemberReap(_) if !self.nodes.alive.contains_key(key) => {}
+            Event::MemberFailed(_) | Event::MemberReap(_) => self.fail(key, self.driver.now.wall.0),
             _ => {
                 self.stayed.remove(key);
                 self.nodes.alive.remove(key);
@@ -234,7 +237,8 @@ fn runs() -> impl Strategy<Value = Vec<Run>> {
     let step = prop_oneof![
         16 => (select(&NAMES), any::<bool>()).prop_map(|(name, moved)| Step::Join(name, moved)),
         3 => select(&NAMES).prop_map(Step::Fail),
-        2 => select(&NAMES).prop_map(Step::Reap),
+        2 => select(&NAMES).prop_map(Step::Remove),
+        1 => select(&NAMES).prop_map(Step::Reap),
         3 => Just(Step::Isolate),
         1 => Just(Step::Leave),
         10 => (0..7_u64).prop_map(Step::Run),

@@ -90,9 +90,9 @@ impl History {
         match *op {
             Op::Join(node, addr) => self.join(node, addr, false),
             Op::Update(node, addr) => self.join(node, addr, true),
-            Op::Fail(node) => self.fail(node),
-            Op::Leave(node) => self.remove(node, false),
-            Op::Reap(node) => self.remove(node, true),
+            Op::Fail(node) => self.fail(node, false),
+            Op::Leave(node) => self.remove(node),
+            Op::Reap(node) => self.fail(node, true),
             Op::User(time) => self.message(0, time, Event::User(LamportTime(time))),
             Op::Query(time) => self.message(1, time, Event::Query(LamportTime(time))),
             Op::Clock(time) => {
@@ -173,7 +173,7 @@ impl History {
         self.record(event, if known { vec![] } else { vec![line] })
     }
 
-    fn fail(&mut self, node: u8) -> Checked {
+    fn fail(&mut self, node: u8, is_reap: bool) -> Checked {
         let name = name(node);
         let alive = self
             .model
@@ -184,7 +184,7 @@ impl History {
         if alive.is_some() {
             lines.push(format!("not-alive: {name}"));
         }
-        if alive.is_some() || !self.model.failed.contains_key(name.as_bytes()) {
+        if alive.is_some() || !is_reap && !self.model.failed.contains_key(name.as_bytes()) {
             let addr = alive.unwrap_or_else(|| "10.9.9.9:7946".into());
             let at = self.stepper().now().wall.0;
             // It may have been dropped, and fail again in the same millisecond.
@@ -205,17 +205,17 @@ impl History {
             lines.extend(own.into_iter().map(removal));
         }
         let member = Member::new(name.as_bytes(), b"10.9.9.9:7946").unwrap();
-        self.record(Event::MemberFailed(member), lines)
+        let event = if is_reap { Event::MemberReap(member) } else { Event::MemberFailed(member) };
+        self.record(event, lines)
     }
 
-    fn remove(&mut self, node: u8, reap: bool) -> Checked {
+    fn remove(&mut self, node: u8) -> Checked {
         let name = name(node);
         let known = self.model.alive.contains_key(name.as_bytes())
             || self.model.failed.contains_key(name.as_bytes());
         let lines = if known { vec![format!("not-alive: {name}")] } else { vec![] };
         let member = Member::new(name.as_bytes(), b"10.0.0.1:7946").unwrap();
-        let event = if reap { Event::MemberReap(member) } else { Event::MemberLeave(member) };
-        self.record(event, lines)
+        self.record(Event::MemberLeave(member), lines)
     }
 
     /// Records a user event or a query. `kind` is its index in [`MESSAGE_CLOCKS`].

@@ -108,7 +108,7 @@ fn failed_nodes_are_still_candidates_after_a_restart() {
     stepper.record(Event::MemberUpdate(member("back", "10.0.0.70:7946")));
     stepper.advance(Duration::from_secs(1));
     // Failed nodes have the addresses at which they were alive.
-    let expected = ["b 10.0.0.2:7946", "c 10.0.0.3:7946"];
+    let expected = ["reaped 10.0.0.6:7946", "b 10.0.0.2:7946", "c 10.0.0.3:7946"];
     let mut storage = storage;
     for restart in 0..3 {
         storage = storage.process_crash();
