@@ -129,6 +129,7 @@ const EXAMPLES: &str = r#"Events:
   {"event":"coordinate","coordinate":{"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Adjustment":0,"Height":1e-05}}
   {"event":"leave"}
   Joins and updates need addr and port. Use `name_hex` for a name that is not UTF-8.
+  A leave forgets a member. A reap keeps it as failed, because it may run behind a partition.
   `clock` is the current Lamport time; after a `leave`, only higher times are recorded.
 
 Member lists:

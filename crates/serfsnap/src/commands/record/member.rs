@@ -11,8 +11,8 @@ const UNKNOWN_ADDR: &[u8] = b"0.0.0.0:1";
 pub(crate) trait Recorder {
     fn record(&mut self, event: Event<'_>) -> Result<(), InvalidEvent>;
     fn is_alive(&self, name: Name<'_>) -> bool;
-    /// Returns the names of all alive and failed nodes for which `holds` is false.
-    fn without(&self, holds: &dyn Fn(&[u8]) -> bool) -> Vec<Vec<u8>>;
+    /// Returns the names of all alive nodes for which `holds` is false.
+    fn alive_without(&self, holds: &dyn Fn(&[u8]) -> bool) -> Vec<Vec<u8>>;
 }
 
 /// Records the change of a member; an error says in a sentence why it cannot be recorded.

@@ -36,7 +36,7 @@ impl Recorder for Notes {
         name.as_bytes() == b"known" || self.known.iter().any(|known| known == name.as_bytes())
     }
 
-    fn without(&self, holds: &dyn Fn(&[u8]) -> bool) -> Vec<Vec<u8>> {
+    fn alive_without(&self, holds: &dyn Fn(&[u8]) -> bool) -> Vec<Vec<u8>> {
         self.known.iter().filter(|name| !holds(name)).cloned().collect()
     }
 }

@@ -8,20 +8,8 @@ use std::collections::hash_map::{Entry, HashMap};
 use agent_client::members::{Member, Status};
 use agent_client::rpc::Change;
 use serfsnap_files::output::escape::{shortened, shown};
-use snapshot_engine::Name;
 
 use crate::commands::record::member::{Recorder, Refused, record_change};
-
-/// What it means if a list lacks a node of the file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Missing {
-    /// The agent lists all nodes that it knows, so it has reaped this one.
-    Reaped,
-    /// The node may be gone, or hidden from the token that requested the list: it is kept as failed.
-    Failed,
-    /// Nothing: this is only part of a list.
-    Unknown,
-}
 
 /// The result of recording a list.
 #[derive(Debug)]
@@ -34,7 +22,8 @@ pub(crate) struct Recorded {
 
 /// Records the changes of the list.
 ///
-/// The nodes in `newer` have changed after the list was made, and stay as they are.
+/// The nodes in `newer` have changed after the list was made, and stay as they are. An alive node that a whole list lacks is
+/// kept as failed: the agent may have forgotten it behind a partition, or hide it from the token that requested the list.
 ///
 /// An empty list is refused, because an agent lists at least itself unless the token may not read it. A list of one
 /// member removes no node: an agent that has just started or is isolated gives such a list, and then the snapshot is
@@ -42,7 +31,7 @@ pub(crate) struct Recorded {
 pub(crate) fn record_list(
     list: &[Member],
     newer: &HashSet<Vec<u8>>,
-    missing: Missing,
+    is_whole: bool,
     recorder: &mut impl Recorder,
 ) -> Recorded {
     let mut result = Recorded { missing: Vec::new(), outcome: Ok(()) };
@@ -60,18 +49,15 @@ pub(crate) fn record_list(
             refused.note(index, &shown(&listed.name), record_listed(listed, recorder));
         }
     }
-    if by_name.len() > 1 && missing != Missing::Unknown {
+    if by_name.len() > 1 && is_whole {
         let stays = |name: &[u8]| by_name.contains_key(name) || newer.contains(name);
-        for name in recorder.without(&stays) {
-            let change = if missing == Missing::Reaped { Change::Reap } else { Change::Failed };
-            let is_news = Name::new(&name).is_ok_and(|name| recorder.is_alive(name));
-            if change == Change::Failed && !is_news {
-                continue;
-            }
-            refused.note(list.len(), &shown(&name), record_change(change, &name, None, recorder));
-            if change == Change::Failed {
-                result.missing.push(name);
-            }
+        result.missing = recorder.alive_without(&stays);
+        for name in &result.missing {
+            refused.note(
+                list.len(),
+                &shown(name),
+                record_change(Change::Failed, name, None, recorder),
+            );
         }
     }
     result.outcome = refused.outcome();
@@ -119,11 +105,11 @@ mod tests {
     }
 
     fn check(known: &[&str], list: &[(&str, &str)], expect: &[&str], complaint: &str) {
-        check_missing(Missing::Reaped, known, list, expect, complaint);
+        check_part(true, known, list, expect, complaint);
     }
 
-    fn check_missing(
-        missing: Missing,
+    fn check_part(
+        is_whole: bool,
         known: &[&str],
         list: &[(&str, &str)],
         expect: &[&str],
@@ -133,7 +119,7 @@ mod tests {
         let mut notes = Notes { known, ..Notes::default() };
         let list: Vec<_> = list.iter().map(|(name, status)| listed(name, status)).collect();
         let newer = HashSet::from([b"newer".to_vec()]);
-        let recorded = record_list(&list, &newer, missing, &mut notes);
+        let recorded = record_list(&list, &newer, is_whole, &mut notes);
         assert_eq!(notes.events, expect);
         assert_eq!(recorded.outcome.err().unwrap_or_default(), complaint);
         let failed = expect.iter().filter(|event| event.starts_with("failed gone"));
@@ -141,26 +127,22 @@ mod tests {
     }
 
     #[test]
-    fn each_status_is_recorded_and_missing_nodes_are_reaped() {
+    fn each_status_is_recorded_and_missing_nodes_fail() {
         let list = [("a", "alive"), ("b", "leaving"), ("c", "left"), ("d", "failed")];
         let expect = [
             "join a 10.0.0.1:1",
             "join b 10.0.0.1:1",
             "leave c 0.0.0.0:1",
             "failed d 10.0.0.1:1",
-            "reap gone 0.0.0.0:1",
+            "failed gone 0.0.0.0:1",
         ];
         check(&["a", "gone", "d", "newer"], &list, &expect, "");
     }
 
     #[test]
-    fn a_missing_node_is_reaped_failed_or_unchanged() {
-        let (known, list) = (["a", "gone"], [("a", "alive"), ("b", "alive")]);
+    fn a_node_that_only_a_part_of_a_list_lacks_is_unchanged() {
         let joins = ["join a 10.0.0.1:1", "join b 10.0.0.1:1"];
-        let all = |last| [joins[0], joins[1], last];
-        check_missing(Missing::Reaped, &known, &list, &all("reap gone 0.0.0.0:1"), "");
-        check_missing(Missing::Failed, &known, &list, &all("failed gone 0.0.0.0:1"), "");
-        check_missing(Missing::Unknown, &known, &list, &joins, "");
+        check_part(false, &["a", "gone"], &[("a", "alive"), ("b", "alive")], &joins, "");
     }
 
     #[test]

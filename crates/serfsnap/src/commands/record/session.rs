@@ -25,7 +25,7 @@ use crate::commands::record::events;
 use crate::commands::record::events::objects::{Found, Objects};
 use crate::commands::record::member::Recorder;
 use crate::commands::record::quota::{MAX_MESSAGES, Quota};
-use crate::commands::record::roster::{self, Missing};
+use crate::commands::record::roster;
 use crate::commands::record::rpc::Log;
 
 /// Time limit for writing the last records.
@@ -117,8 +117,7 @@ impl Session {
     }
 
     fn record_list(&mut self, place: &str, list: &MemberList) {
-        let missing = if list.is_whole { Missing::Failed } else { Missing::Unknown };
-        let recorded = roster::record_list(&list.members, &HashSet::new(), missing, self);
+        let recorded = roster::record_list(&list.members, &HashSet::new(), list.is_whole, self);
         if !recorded.missing.is_empty() {
             let why = match list.product {
                 Some(Product::Consul) => "Consul hides members that a token may not read; ",
@@ -196,11 +195,9 @@ impl Recorder for Session {
         self.log.with_state(|state| state.addr_of(name).is_some())
     }
 
-    fn without(&self, holds: &dyn Fn(&[u8]) -> bool) -> Vec<Vec<u8>> {
+    fn alive_without(&self, holds: &dyn Fn(&[u8]) -> bool) -> Vec<Vec<u8>> {
         self.log.with_state(|state| {
-            let alive = state.alive().map(|(name, _)| name);
-            let names = alive.chain(state.failed().map(|(name, ..)| name));
-            let others = names.map(|name| name.as_bytes()).filter(|name| !holds(name));
+            let others = state.alive().map(|(name, _)| name.as_bytes()).filter(|name| !holds(name));
             others.map(<[u8]>::to_vec).collect()
         })
     }

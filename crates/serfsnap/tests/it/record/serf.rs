@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::common::recorder::Recorder;
-use crate::common::serf::{Agent, Case, SnapshotState};
+use crate::common::serf::{Addresses, Agent, Case, SnapshotState};
 use crate::common::{inspect, nodes};
 
 /// Waits until both snapshots have the same state.
@@ -121,5 +121,32 @@ fn after_a_return_a_start_without_rejoin_finds_the_peers_as_with_the_agents_file
             agent.lists(&["n2", "n3"], &["-status=alive", "-name=n[23]"])
         });
     }
+    case.proof("");
+}
+
+#[test]
+fn a_failed_peer_stays_after_the_agent_has_reaped_it() {
+    let Some(case) = Case::begin() else { return };
+    let (ours, config) = (case.path("ours.snap"), case.path("serf.json"));
+    std::fs::write(&config, r#"{"reconnect_timeout": "1s"}"#).unwrap();
+    let flags = [format!("-config-file={}", config.display())];
+    let first = case.launch(&[], "n1", &case.path("n1.snap"), Addresses::unused(), &flags);
+    let [second, third] = ["n2", "n3"].map(|it| case.start(it, &case.path(it), Some(&first)));
+    let all = [first.node("n1"), second.node("n2"), third.node("n3")];
+    let recorder = Recorder::of_agent(&ours, &first.rpc(), &[]);
+    wait_equal(&case, "the cluster", &first, &ours, &all);
+    third.kill();
+    case.wait("the agent reaps the peer", || first.has_logged("EventMemberReap: n3"));
+    let failed = || nodes(&inspect(&ours, &[]).unwrap(), "failed");
+    wait_equal(&case, "the reap", &first, &ours, &all[..2]);
+    recorder.stop();
+    case.check("the event keeps the peer", failed() == all[2..]);
+
+    // A new recorder learns of the new member from a list, which lacks the reaped one.
+    let fourth = case.start("n4", &case.path("n4"), Some(&first));
+    let recorder = Recorder::of_agent(&ours, &first.rpc(), &[]);
+    wait_equal(&case, "the list", &first, &ours, &[&all[..2], &[fourth.node("n4")]].concat());
+    recorder.stop();
+    case.check("the list keeps the peer", failed() == all[2..]);
     case.proof("");
 }

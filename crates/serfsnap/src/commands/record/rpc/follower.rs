@@ -8,7 +8,7 @@ use serfsnap_files::output::escape::shown;
 use snapshot_engine::{Event, InvalidEvent, LamportTime};
 
 use crate::commands::record::member::{Recorder, Refused, record_change};
-use crate::commands::record::roster::{self, Missing};
+use crate::commands::record::roster;
 
 /// The maximum size of the names in [`Newer`], in bytes; if it is exceeded, the list is ignored.
 const MAX_NEWER: usize = 8 * 1024 * 1024;
@@ -76,7 +76,7 @@ impl Follower {
                 return if newer.bytes > MAX_NEWER {
                     Ok(())
                 } else {
-                    roster::record_list(&members, &newer.names, Missing::Reaped, recorder).outcome
+                    roster::record_list(&members, &newer.names, true, recorder).outcome
                 };
             }
             Incoming::Own(members) => {
