@@ -20,5 +20,5 @@ mod table;
 pub(crate) use failed::{Failed, FailedNode, Failure};
 pub(crate) use index::Hash;
 pub(crate) use memory::{GROUP, Queue};
-pub(crate) use seen::{CHOSEN, Entry, MAX_RANKED, Ranked, Seen};
+pub(crate) use seen::{CHOSEN, Entry, Ranked, Seen};
 pub(crate) use table::{Change, Table};

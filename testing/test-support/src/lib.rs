@@ -31,6 +31,8 @@ pub mod manual;
 #[cfg(target_os = "linux")]
 mod namespace;
 mod parallel;
+#[cfg(feature = "ledger")]
+pub mod partitions;
 mod process;
 pub mod raft_db;
 mod random;

@@ -15,9 +15,6 @@ use crate::State;
 /// Number of nodes that each of the [`ORDERS`] chooses. More would take over five minutes to dial.
 pub(crate) const CHOSEN: usize = 32;
 
-/// The maximum number of nodes that are ranked.
-pub(crate) const MAX_RANKED: usize = ORDERS.len() * CHOSEN;
-
 /// Returns how promising a node is, or `None` if the order does not apply to it.
 type Order = fn(&Ranked<'_>) -> Option<[u64; 3]>;
 

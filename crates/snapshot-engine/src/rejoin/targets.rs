@@ -1,17 +1,16 @@
-//! The nodes and seeds of a rejoin, in queues by their group and in the order in which they were last alive.
+//! The nodes and seeds of a rejoin, in the lists from which the turns take them.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::cmp::Reverse;
 use core::hash::BuildHasher;
 use core::mem::take;
 use core::ops::Index;
 use core::time::Duration;
 
-use super::groups::{Group, LATEST, LastAlive, Missing, regroup};
-use super::{FIRST_WAIT, LAST_WAIT};
+use super::FIRST_WAIT;
+use super::turns::{LATEST, RECENT};
 use crate::Instant;
 
 /// A node or a seed.
@@ -22,18 +21,17 @@ pub(super) struct Target {
     /// It is empty for a member that came without one.
     pub(super) addr: Box<[u8]>,
     pub(super) phase: Phase,
-    /// The group of a seed, or of a node that has a `last_alive`.
-    group: Group,
-    /// The place of a missing node in the order of contacts.
-    pub(super) last_alive: Option<LastAlive>,
-    /// When the node has failed. Only such a node is forgotten for its age.
-    pub(super) failure: Option<LastAlive>,
-    /// Whether the node is in [`Group::Stored`]. A ranked one is also in another group.
-    pub(super) is_stored: bool,
+    pub(super) queue: Queue,
+    /// When the rejoin learnt of the node, on the clock of [`Loss`].
+    known_since_ms: u64,
+    /// The place of a missing node among the lost ones. A stored node has one only if it is ranked.
+    pub(super) loss: Option<Loss>,
+    /// The place of a failed node among those that count for [`max_failed`](crate::Policy::max_failed).
+    pub(super) failure: Option<Loss>,
     /// The back-off after the next attempt.
     pub(super) wait: Duration,
-    /// Whether an attempt has ended since the target went missing.
-    pub(super) is_tried: bool,
+    /// The number of its last attempt, from 1. It is 0 if the target has had none since it went missing.
+    pub(super) last_attempt: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,8 +45,23 @@ pub(super) enum Phase {
     Gone,
 }
 
-/// A place in a queue. Of the targets that are due at the same time, the one that was alive last is first.
-type Waiting = (Instant, Reverse<Option<LastAlive>>, usize);
+/// The queue in which a target waits until it is due. Each is sorted by that time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Queue {
+    Lost,
+    /// The alive nodes of the file that no event has reported, in random order, unless they are few.
+    Stored,
+    Seed,
+}
+
+/// When a node was lost, on a clock that runs only while the host has a peer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Loss {
+    /// It is 0 for all nodes of the file.
+    pub(super) ms: u64,
+    /// It counts up from 1 for the losses of this run, and down from -1 for the nodes of the file.
+    pub(super) order: i64,
+}
 
 /// All targets by their index. They change only through [`change`](Self::change), which keeps the sets up to date.
 #[derive(Clone, Default)]
@@ -58,15 +71,14 @@ pub(super) struct Targets {
     nodes: BTreeMap<Arc<[u8]>, usize>,
     /// The indices of removed targets, which are used again.
     unused: Vec<usize>,
-    /// The waiting targets of each [`Group`].
-    queues: [BTreeSet<Waiting>; Group::COUNT],
-    missing: Missing,
-    failed: BTreeSet<(LastAlive, usize)>,
+    queues: [BTreeSet<(Instant, usize)>; Queue::Seed as usize + 1],
+    /// The lost nodes in two orders. A resting node is in neither, so that it takes no place from those that are dialled.
+    by_loss: BTreeSet<(Loss, usize)>,
+    by_expected_end: BTreeSet<(Loss, usize)>,
+    failed: BTreeSet<(Loss, usize)>,
     /// The members and the resting targets by the hash of their address. It is made when it is first needed, because it
     /// slows each join down.
     by_addr: Option<BTreeSet<(u64, usize)>>,
-    /// Whether the missing nodes have changed since the groups were assigned.
-    has_changed: bool,
     /// The number of targets that wait or are in progress, and of the nodes among them.
     open: usize,
     open_nodes: usize,
@@ -77,40 +89,44 @@ pub(super) struct Targets {
 
 impl Target {
     /// Creates a target that is not tried until its phase changes.
-    const fn new(name: Arc<[u8]>, addr: Box<[u8]>, group: Group) -> Self {
-        let (last_alive, failure, is_stored, is_tried) = (None, None, false, false);
-        let (phase, wait) = (Phase::Gone, FIRST_WAIT);
-        Self { name, addr, phase, group, last_alive, failure, is_stored, wait, is_tried }
+    const fn new(name: Arc<[u8]>, addr: Box<[u8]>, known_since_ms: u64) -> Self {
+        let (phase, queue, loss, failure, wait) =
+            (Phase::Gone, Queue::Lost, None, None, FIRST_WAIT);
+        Self { name, addr, phase, queue, known_since_ms, loss, failure, wait, last_attempt: 0 }
     }
 
     pub(super) fn is_seed(&self) -> bool {
-        self.group == Group::Seed
+        self.queue == Queue::Seed
+    }
+
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        matches!(self.phase, Phase::Due(at) if at <= now)
+    }
+
+    /// Returns whether this is a node that the file has as alive, and that no event has reported.
+    pub(super) fn is_unreported(&self) -> bool {
+        self.failure.is_none() && (self.queue == Queue::Stored || self.loss.is_some())
     }
 
     const fn is_open(&self) -> bool {
         matches!(self.phase, Phase::Due(_) | Phase::InProgress)
     }
-
-    /// Returns the place of a node among the missing ones. A resting node takes none from those that are dialled.
-    fn standing(&self) -> Option<LastAlive> {
-        self.last_alive.filter(|_| self.is_open())
-    }
 }
 
 impl Targets {
-    /// Returns the index of a node, and adds the node as [gone](Phase::Gone) if it is new.
-    pub(super) fn node(&mut self, name: &[u8]) -> usize {
+    /// Returns the index of a node. A new node is added as [gone](Phase::Gone), and as known from this time on.
+    pub(super) fn node(&mut self, name: &[u8], now_ms: u64) -> usize {
         self.find(name).unwrap_or_else(|| {
             let name = Arc::<[u8]>::from(name);
-            let index = self.add(Target::new(Arc::clone(&name), Box::default(), Group::Latest));
+            let index = self.add(Target::new(Arc::clone(&name), Box::default(), now_ms));
             self.nodes.insert(name, index);
             index
         })
     }
 
     pub(super) fn add_seed(&mut self, addr: &[u8], due: Instant) {
-        let index = self.add(Target::new(Arc::default(), addr.into(), Group::Seed));
-        self.change(index, |seed| seed.phase = Phase::Due(due));
+        let index = self.add(Target::new(Arc::default(), addr.into(), 0));
+        self.change(index, |seed| (seed.queue, seed.phase) = (Queue::Seed, Phase::Due(due)));
     }
 
     /// Lets a new target take the place of a node that is [gone](Phase::Gone).
@@ -120,15 +136,13 @@ impl Targets {
     }
 
     pub(super) fn change(&mut self, index: usize, change: impl FnOnce(&mut Target)) {
-        let before = self.all[index].standing();
         self.set_listed(index, false);
         change(&mut self.all[index]);
         self.set_listed(index, true);
-        self.has_changed |= self.all[index].standing() != before;
     }
 
-    /// Takes a node out of its groups, and gives it a new phase and perhaps a new address. If it was a member and frees
-    /// its address, the targets that rest because of it are due.
+    /// Takes a node out of its lists, and gives it a new phase and perhaps a new address. If it was a member and frees its
+    /// address, the targets that rest because of it are due.
     pub(super) fn end_search(
         &mut self,
         index: usize,
@@ -144,32 +158,30 @@ impl Targets {
         for index in resting {
             self.change(index, |target| target.phase = Phase::Due(now + FIRST_WAIT));
         }
-        self.change(index, |target| {
-            let addr = addr.map_or_else(|| take(&mut target.addr), Box::from);
-            *target = Target { phase, ..Target::new(take(&mut target.name), addr, Group::Latest) };
+        self.change(index, |it| {
+            let addr = addr.map_or_else(|| take(&mut it.addr), Box::from);
+            *it = Target { phase, ..Target::new(take(&mut it.name), addr, it.known_since_ms) };
         });
     }
 
-    /// Handles that the host has lost its last peer. The resting targets, the seeds that answer, and the latest and recent
-    /// nodes are due at once, with the first back-off.
-    ///
-    /// Untried nodes go to the front of their queues. The others keep their places if they are due already, so that each is
-    /// reached even if the host is isolated often.
+    /// Makes each waiting seed due at this time, or earlier.
+    pub(super) fn hasten_seeds(&mut self, due: Instant) {
+        while let Some(&(_, index)) =
+            self.queues[Queue::Seed as usize].last().filter(|it| it.0 > due)
+        {
+            self.change(index, |seed| seed.phase = Phase::Due(due));
+        }
+    }
+
+    /// Handles that the host has lost its last peer. The resting targets, the seeds and the recent nodes are due at once, with
+    /// the first back-off.
     pub(super) fn handle_isolation(&mut self, now: Instant) {
-        self.assign_groups();
-        let front = self.earliest_due().map_or(now, |due| due.min(now));
-        let queues =
-            [Group::Seed, Group::Latest, Group::Recent].map(|it| &self.queues[it as usize]);
-        let waiting = queues.into_iter().flatten().map(|&(.., index)| index);
-        // A seed that is silent keeps its back-off, or it would take most turns of a host that is isolated often.
-        let waiting =
-            waiting.filter(|&it| !self.all[it].is_seed() || self.all[it].wait > 2 * LAST_WAIT);
+        let seeds = self.queues[Queue::Seed as usize].iter().map(|&(_, index)| index);
         let resting = self.by_addr.iter().flatten().map(|&(_, index)| index);
-        for index in waiting.chain(resting).collect::<Vec<_>>() {
+        for index in seeds.chain(resting).chain(self.by_loss().take(RECENT)).collect::<Vec<_>>() {
             self.change(index, |target| {
                 target.wait = FIRST_WAIT;
                 target.phase = match target.phase {
-                    Phase::Due(_) if !target.is_tried => Phase::Due(front),
                     Phase::Due(due) => Phase::Due(due.min(now)),
                     Phase::Resting => Phase::Due(now),
                     other => other,
@@ -178,30 +190,18 @@ impl Targets {
         }
     }
 
-    /// Moves the missing nodes to the groups that their order gives them now.
-    pub(super) fn assign_groups(&mut self) {
-        // The last few stored nodes join the latest ones, because they were alive at the last stop.
+    /// Lets the last few stored nodes count as lost at the start, because they were alive at the last stop.
+    pub(super) fn lose_last_stored(&mut self) {
         if (1..=LATEST).contains(&self.stored) {
-            for index in 0..self.all.len() {
-                if self.all[index].is_stored {
-                    let last_alive = Some(LastAlive::AT_STOP);
-                    self.change(index, |it| (it.is_stored, it.last_alive) = (false, last_alive));
-                }
-            }
-        }
-        if take(&mut self.has_changed) {
-            for (index, group) in regroup(&self.missing, self.failed.last().map(|&(at, _)| at)) {
-                self.change(index, |target| target.group = group);
+            for index in self.matching(|target| target.queue == Queue::Stored) {
+                self.change(index, |it| (it.queue, it.loss) = (Queue::Lost, Some(Loss::default())));
             }
         }
     }
 
-    /// Returns whether a member has the address of a seed, or of a node that was tried before.
+    /// Returns whether a member has the address of this target.
     pub(super) fn is_covered(&mut self, index: usize) -> bool {
         let Self { all, by_addr, .. } = self;
-        if !all[index].is_seed() && !all[index].is_tried {
-            return false;
-        }
         by_addr.get_or_insert_with(|| {
             let members = all.iter().zip(0..).filter(|(target, _)| target.phase == Phase::Member);
             members.map(|(target, index)| (hash(&target.addr), index)).collect()
@@ -217,14 +217,31 @@ impl Targets {
         self.all.get(index)
     }
 
-    /// Returns when the first target in the queue of a group is due, and its index.
-    pub(super) fn first(&self, group: Group) -> Option<(Instant, usize)> {
-        self.queues[group as usize].first().map(|&(due, _, index)| (due, index))
+    /// Returns the targets with this property. It looks at all of them.
+    pub(super) fn matching(&self, is_it: impl Fn(&Target) -> bool) -> Vec<usize> {
+        (0..self.all.len()).filter(|&index| is_it(&self.all[index])).collect()
+    }
+
+    /// Returns the target of a queue that is due first.
+    pub(super) fn first(&self, queue: Queue) -> Option<usize> {
+        self.queues[queue as usize].first().map(|&(_, index)| index)
+    }
+
+    /// Returns the lost nodes, the one that was lost last first.
+    pub(super) fn by_loss(&self) -> impl Iterator<Item = usize> {
+        self.by_loss.iter().rev().map(|&(_, index)| index)
+    }
+
+    /// Returns the lost nodes, the one with the latest *expected end* first.
+    ///
+    /// A node is expected to run for as long after its loss as it was known before.
+    pub(super) fn by_expected_end(&self) -> impl ExactSizeIterator<Item = usize> {
+        self.by_expected_end.iter().rev().map(|&(_, index)| index)
     }
 
     /// Returns the earliest time at which a target is due.
     pub(super) fn earliest_due(&self) -> Option<Instant> {
-        self.queues.iter().filter_map(BTreeSet::first).map(|&(due, ..)| due).min()
+        self.queues.iter().filter_map(BTreeSet::first).map(|&(due, _)| due).min()
     }
 
     /// Returns the number of targets that wait or are in progress.
@@ -245,12 +262,16 @@ impl Targets {
         self.members
     }
 
+    pub(super) const fn stored(&self) -> usize {
+        self.stored
+    }
+
     pub(super) fn failed_len(&self) -> usize {
         self.failed.len()
     }
 
     /// Returns the failure of the node that failed first, and its index.
-    pub(super) fn oldest_failure(&self) -> Option<(LastAlive, usize)> {
+    pub(super) fn oldest_failure(&self) -> Option<(Loss, usize)> {
         self.failed.first().copied()
     }
 
@@ -284,26 +305,22 @@ impl Targets {
             };
         };
         let target = &self.all[index];
-        let Target { group, phase, last_alive, failure, is_stored, .. } = *target;
+        let Target { phase, queue, known_since_ms, loss, failure, .. } = *target;
         count(&mut self.open, target.is_open());
         count(&mut self.open_nodes, target.is_open() && !target.is_seed());
         count(&mut self.in_progress, phase == Phase::InProgress);
         count(&mut self.members, phase == Phase::Member);
-        count(&mut self.stored, is_stored);
+        count(&mut self.stored, queue == Queue::Stored);
         if let Phase::Due(at) = phase {
-            if target.is_seed() || last_alive.is_some() {
-                set(&mut self.queues[group as usize], (at, Reverse(last_alive), index), is_listed);
-            }
-            if is_stored {
-                let queue = &mut self.queues[Group::Stored as usize];
-                set(queue, (at, Reverse(None), index), is_listed);
-            }
+            set(&mut self.queues[queue as usize], (at, index), is_listed);
         }
         if let (Phase::Member | Phase::Resting, Some(by_addr)) = (phase, &mut self.by_addr) {
             set(by_addr, (hash(&target.addr), index), is_listed);
         }
-        if let Some(last_alive) = target.standing() {
-            set(&mut self.missing[group as usize], (last_alive, index), is_listed);
+        if let Some(loss) = loss.filter(|_| target.is_open()) {
+            let end = Loss { ms: loss.ms.saturating_add(loss.ms - known_since_ms), ..loss };
+            set(&mut self.by_loss, (loss, index), is_listed);
+            set(&mut self.by_expected_end, (end, index), is_listed);
         }
         if let Some(failure) = failure {
             set(&mut self.failed, (failure, index), is_listed);

@@ -1,104 +1,83 @@
-//! Chooses the group of the next attempt.
+//! Chooses the target of the next attempt, so that many dead nodes do not delay a few live ones.
+//!
+//! For example, a host has seen 10,000 workers fail, and then a partition cuts it off from its two peers. In a single
+//! queue, with a timeout of 10 s, each peer would be dialled once in 28 hours.
+//!
+//! The fixed turns give the bounds that the guide promises, and the draw gives the speed. Judge a change by the tests
+//! `partitions` and `clusters`, with many histories, and never by a single one.
 
-use super::groups::Group::{self, Earlier, Latest, Recent, Seed, Stored};
+use rand::RngExt;
+use rand::rngs::SmallRng;
+
+use self::Turn::{Any, Draw, Last, Next};
+use super::targets::Queue::{Lost, Seed, Stored};
+use super::targets::{Queue, Targets};
 use crate::Instant;
 
-/// What the host knows of its cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Situation {
-    /// It has had no peer yet, and there are [`Stored`] nodes. `has_ranking` says whether earlier runs show which are promising.
-    Starting { has_ranking: bool },
-    /// It has a peer.
-    Connected,
-    /// It has no peer, and knows which nodes were alive last.
-    Isolated,
-}
+/// With a third of the turns and a timeout of 10 s, each of this many nodes is dialled every two minutes.
+pub(super) const LATEST: usize = 4;
 
-/// A group, the number of turns that it takes in a row, and the number that it then leaves to the groups after it.
-/// A group that leaves none pays for its turns with [`CREDIT`].
-type Share = (Group, u8, u8);
+/// With a sixth of the turns and a timeout of 10 s, this many nodes without the [`LATEST`] take under 30 minutes.
+pub(super) const RECENT: usize = 32;
 
-/// Any ranking can be wrong, as after a whole pool was retired. So two of three attempts follow the random order of
-/// [`Stored`], and reaching a live node takes at most 1.5 times as long as in that order alone.
-const STARTING: [Share; Group::COUNT] =
-    [(Seed, 1, 1), (Stored, 2, 1), (Latest, 1, 2), (Recent, 1, 1), (Earlier, 1, 1)];
+/// The draw counts its way to a place, so it has only this many. That is more than the default of failed nodes.
+const MAX_PLACES: usize = 1 << 14;
 
-/// With a timeout of 10 s, each of the latest nodes is dialled every 80 s.
-const CONNECTED: [Share; Group::COUNT] =
-    [(Latest, 1, 1), (Seed, 1, 1), (Recent, 1, 1), (Earlier, 1, 1), (Stored, 1, 1)];
+/// The usual turns. A node comes before the first seed, so that agents which start together do not all join at the same one.
+const CYCLE: &[Turn] = &[Last(LATEST), Next(Seed), Draw, Last(LATEST), Any, Last(RECENT)];
 
-/// Without a peer, the seeds and the older nodes matter more. The latest nodes get only their [`CREDIT`].
-const ISOLATED: [Share; Group::COUNT] =
-    [(Seed, 1, 1), (Latest, 1, 0), (Recent, 1, 1), (Earlier, 1, 1), (Stored, 1, 1)];
+/// The turns of a host that has had no peer yet, and has stored nodes.
+///
+/// Any ranking can be wrong, as after a whole pool was retired. So the lost nodes get only a third of the turns, and without
+/// seeds a start takes at most 1.5 times as long as the random order of the stored nodes alone.
+#[rustfmt::skip]
+const START: &[Turn] = &[
+    Next(Stored), Next(Seed), Last(LATEST), Next(Stored), Next(Stored), Last(RECENT),
+    Next(Stored), Next(Seed), Draw, Next(Stored), Next(Stored), Next(Lost),
+];
 
-/// What the latest nodes earn in each turn of any group, and what a turn costs them. Four of their turns then take at most
-/// twelve in all, even if a seed delays the last one: two minutes with a timeout of 10 s.
-const CREDIT: u8 = 4;
-const COST: u8 = 11;
-
-/// Which group is next.
+/// Where the target of an attempt comes from.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Turns {
-    /// For each group, the number of turns since its [`Share`] began.
-    taken: [u8; Group::COUNT],
-    credit: u8,
-}
-
-/// A node comes before the first seed, so that agents which start together do not all join at the same one.
-impl Default for Turns {
-    fn default() -> Self {
-        let mut taken = [0; Group::COUNT];
-        taken[Seed as usize] = 1;
-        Self { taken, credit: COST }
-    }
-}
-
-impl Turns {
-    /// Returns the target of the next attempt. `first` returns the first target of a group if it is due, and since when.
+enum Turn {
+    /// This many nodes that were lost last. The one whose last attempt is the oldest is next.
+    Last(usize),
+    /// The first target of a queue, which has been due longest.
+    Next(Queue),
+    /// The queues of the lost and of the stored nodes in turn, so that each node is reached in a limited time.
+    Any,
+    /// A random lost node. Of the nodes by their expected end, place n has a weight of about 1/n.
     ///
-    /// A group skips its turn while a more promising group has a node that has waited at least as long. So live nodes come
-    /// first, and are dialled no less often.
-    pub(super) fn take(
-        &mut self,
-        situation: Situation,
-        first: impl Fn(Group) -> Option<(Instant, usize)>,
-    ) -> Option<usize> {
-        let shares = match situation {
-            Situation::Starting { .. } => STARTING,
-            Situation::Connected => CONNECTED,
-            Situation::Isolated => ISOLATED,
-        };
-        let ready = shares.map(|(group, ..)| {
-            let (due, index) = first(group)?;
-            let mut rivals = rivals(group, situation).iter().filter_map(|&rival| first(rival));
-            rivals.all(|(at, _)| due < at).then_some(index)
-        });
-        self.credit = self.credit.min(COST + CREDIT - 1) + CREDIT;
-        for (place, (group, own, others)) in shares.into_iter().enumerate() {
-            let taken = &mut self.taken[group as usize];
-            *taken = if *taken < own + others { *taken } else { 0 };
-            let has_turn = *taken < own && (others > 0 || self.credit >= COST);
-            let is_last = ready[place + 1..].iter().all(Option::is_none);
-            if ready[place].is_some() && (has_turn || is_last) {
-                *taken = own.min(*taken + 1);
-                self.credit = self.credit.saturating_sub(if group == Latest { COST } else { 0 });
-                return ready[place];
-            }
-            *taken += u8::from(*taken >= own);
-        }
-        None
-    }
+    /// So servers come before short-lived workers, no place is hopeless, and each member dials other nodes.
+    Draw,
 }
 
-/// Returns the groups whose nodes are more promising than those of this group.
-const fn rivals(group: Group, situation: Situation) -> &'static [Group] {
-    match (group, situation) {
-        // Without a ranking, these three groups have only the failed nodes of the file.
-        (Latest, Situation::Starting { has_ranking: false }) => &[Stored],
-        (Recent, Situation::Starting { has_ranking: false }) => &[Stored, Latest],
-        (Earlier, Situation::Starting { has_ranking: false }) => &[Stored, Latest, Recent],
-        (Seed | Latest, _) | (Stored, Situation::Starting { .. }) => &[],
-        (Recent | Stored, _) => &[Latest],
-        (Earlier, _) => &[Latest, Recent],
-    }
+/// Returns the target for the attempt with this number, from 0. It is `None` only if no target is due.
+pub(super) fn choose(
+    targets: &Targets,
+    is_starting: bool,
+    number: usize,
+    now: Instant,
+    random: &mut SmallRng,
+) -> Option<usize> {
+    // A turn without a target goes to the spare one, and then to any target that is due.
+    let (turns, spare) = if is_starting { (START, Next(Stored)) } else { (CYCLE, Draw) };
+    let (round, turn) = (number / turns.len(), turns[number % turns.len()]);
+    let queues = if round.is_multiple_of(2) { [Stored, Lost] } else { [Lost, Stored] };
+    let is_due = |index: &usize| targets[*index].is_due(now);
+    let first = |queue| targets.first(queue).filter(is_due);
+    [turn, spare, Any, Next(Seed)].into_iter().find_map(|turn| match turn {
+        Last(count) => {
+            let last = targets.by_loss().take(count).filter(is_due);
+            last.min_by_key(|&index| targets[index].last_attempt)
+        }
+        Next(queue) => first(queue),
+        Any => queues.into_iter().find_map(first),
+        Draw => {
+            let places = targets.by_expected_end().len().min(MAX_PLACES);
+            // The ranges 1, 2 to 3, 4 to 7 and so on have the same chance.
+            let begin = 1 << random.random_range(0..=places.checked_ilog2()?);
+            let place = random.random_range(begin..=places.min(2 * begin - 1));
+            targets.by_expected_end().skip(place - 1).take(RECENT).find(is_due)
+        }
+    })
 }

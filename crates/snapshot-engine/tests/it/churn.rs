@@ -204,12 +204,8 @@ fn peers_are_not_delayed_for_long_by_the_nodes_that_were_lost_with_them() {
     for loss in LOSSES {
         let mut host = before.clone();
         host.lose_network(loss, &others);
-        let mut first = Vec::new();
-        while !PEERS.iter().all(|peer| first.iter().any(|name| name == peer)) {
-            first.push(host.dial().0);
-        }
-        assert!(first.iter().all(|name| !name.starts_with("worker")), "{loss:?}: {first:?}");
-        host.assert_finds(&PEERS, [DAY, 15 * MINUTE], |_, _| {});
+        host.clone().assert_finds(&PEERS, [Duration::ZERO, 30 * MINUTE], |_, _| {});
+        host.assert_finds(&PEERS, [DAY, 30 * MINUTE], |_, _| {});
     }
 }
 
@@ -232,13 +228,13 @@ fn peers_are_not_delayed_for_long_by_nodes_that_outlive_them_on_this_side_of_a_p
 
 /// Nothing in the file tells the peers from the workers that died while the host was down.
 #[test]
-fn a_few_failed_nodes_get_no_more_contacts_than_the_many_alive_ones_of_the_file() {
+fn failed_nodes_make_a_round_through_the_alive_ones_of_the_file_at_most_half_longer() {
     let mut host = Host::new(Policy::default(), 0);
     host.churn(10, DAY);
     host.join_others(300);
     host.restart();
     for outage in [MINUTE, DAY] {
-        host.assert_finds(&PEERS[..1], [outage, 320 * TIMEOUT], |_, _| {});
+        host.assert_finds(&PEERS[..1], [outage, 302 * TIMEOUT * 3 / 2], |_, _| {});
     }
 }
 
@@ -275,7 +271,7 @@ fn the_oldest_failed_node_is_reached_if_it_is_the_only_survivor() {
 }
 
 #[test]
-fn failures_in_the_file_expire_when_the_host_has_had_a_peer_for_the_retention() {
+fn the_nodes_of_the_file_expire_when_the_host_has_had_a_peer_for_the_retention() {
     let mut host = Host::new(Policy::default(), 0);
     host.churn(300, DAY);
     host.time += 90 * DAY;
@@ -285,7 +281,7 @@ fn failures_in_the_file_expire_when_the_host_has_had_a_peer_for_the_retention() 
     host.record(PEERS[0], true);
     assert_eq!(host.rejoin.remaining(), 301);
     // The time without a peer between these periods does not count.
-    for (with_peer, remaining) in [(20 * DAY, 302), (10 * DAY, 302), (Duration::from_secs(1), 2)] {
+    for (with_peer, remaining) in [(20 * DAY, 302), (10 * DAY, 302), (Duration::from_secs(1), 1)] {
         host.record(PEERS[0], true);
         host.time += with_peer;
         host.record(PEERS[0], false);
@@ -344,8 +340,12 @@ fn check_period(host: &mut Host, period: &Period, flaps: bool) {
     host.lose_network(period.loss, &others);
     assert!(host.rejoin.remaining() <= max_failed + PEERS.len() + 2, "too many nodes are wanted");
 
-    let first = std::iter::repeat_with(|| host.dial().0).find(|name| !name.is_empty()).unwrap();
-    assert!(!first.starts_with("worker"), "{first} comes before the nodes that were alive last");
+    let first = [(); 3].map(|()| host.dial().0);
+    let was_alive_last = |name: &String| !name.is_empty() && !name.starts_with("worker");
+    assert!(
+        first.iter().any(was_alive_last),
+        "{first:?} come before the nodes that were alive last"
+    );
     if matches!(period.loss, Loss::Restart | Loss::LateRestart) {
         // The retention begins anew for the workers that the file still has.
         for (name, ..) in host.engine.state().failed() {
@@ -358,8 +358,8 @@ fn check_period(host: &mut Host, period: &Period, flaps: bool) {
             assert!(since + failed_retention >= lost_at, "{name} is dialled after the retention");
         }
         since_seed = if name.is_empty() { 0 } else { since_seed + 1 };
-        // Its back-off of at most 30 s, and one contact that begins just before it is due.
-        assert!(host.seeds == 0 || since_seed <= 4, "the seeds have lost their turn");
+        // One cycle, and the back-off of a seed that has just got a spare turn.
+        assert!(host.seeds == 0 || since_seed <= 8, "the seeds have lost their turn");
         if flaps && host.time.as_secs() % 3600 < 10 {
             host.flap();
         }

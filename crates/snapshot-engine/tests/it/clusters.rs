@@ -4,6 +4,7 @@
 //! states.
 
 mod agent;
+mod layoffs;
 mod network;
 mod promises;
 mod replaced;
@@ -18,7 +19,9 @@ use proptest::sample::select;
 use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
 use snapshot_engine::Policy;
 
-use self::Step::{CutOffAll, Guests, Heal, Move, Partition, Pause, Restart, Start, Stop, Workers};
+use self::Step::{
+    CutOffAll, Guests, Heal, Layoffs, Move, Partition, Pause, Restart, Start, Stop, Workers,
+};
 use self::network::Network;
 use self::promises::Limit;
 
@@ -61,6 +64,10 @@ struct Settings {
     has_identity: bool,
     /// Whether the agents use the `#@seen` lines. If not, they dial the alive nodes of their files in random order.
     has_order: bool,
+    /// Whether an agent closes its snapshot when it stops. If not, it is killed.
+    closes: bool,
+    /// Whether the gossip reports that it has forgotten a node, a day after its failure, as Serf does.
+    reaps: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -77,6 +84,8 @@ enum Step {
     Heal,
     /// This many nodes join and fail for good.
     Workers(usize),
+    /// This many nodes join each cluster together, and fail for good together.
+    Layoffs(usize),
     /// This many nodes join each cluster. They go while its agents are off, so no event reports that.
     Guests(usize),
     /// Like guests, but these are the nodes of the pool with this number, which can join in many runs.
@@ -105,6 +114,8 @@ impl Default for Settings {
             reports_own_join: true,
             has_identity: true,
             has_order: true,
+            closes: false,
+            reaps: false,
         }
     }
 }
@@ -191,6 +202,19 @@ fn racks_reunite_after_a_partition_of_four_weeks_with_and_without_restarts() {
 }
 
 #[test]
+fn racks_reunite_after_their_gossip_has_reaped_the_other_rack() {
+    let (split, settings) = (Partition(RACKS[0]), Settings { reaps: true, ..Settings::default() });
+    check_reunion(settings, &[split, Pause(2 * DAY)]);
+    check_reunion(settings, &[split, Pause(2 * DAY), Restart(ALL)]);
+}
+
+#[test]
+fn agents_reunite_if_they_close_after_an_isolation_that_outlasts_the_retention() {
+    let settings = Settings { closes: true, ..Settings::default() };
+    check_reunion(settings, &[CutOffAll, Pause(31 * DAY), Restart(ALL)]);
+}
+
+#[test]
 fn each_limit_of_the_guide_can_keep_racks_apart_unless_they_have_seeds() {
     let usual = Settings::default();
     let split = |then: &[Step]| [&[Partition(RACKS[0]), Pause(MINUTE)], then].concat();
@@ -209,20 +233,21 @@ fn settings() -> impl Strategy<Value = Settings> {
     let max_failed = prop_oneof![9 => Just(max_failed), 1 => 1..8_usize];
     let (agents, seeds) = (prop_oneof![1 => 1..4_usize, 9 => 4..7_usize], select(&[0, 0, 0, 1, 3]));
     let own_name = select(&[(true, true), (false, true), (true, false)]);
-    (agents, seeds, retention, max_failed, select(&[1, 4]), own_name).prop_map(
-        |(agents, seeds, retention, max_failed, contacts, (reports_own_join, has_identity))| {
-            Settings {
-                agents,
-                seeds: agents.min(seeds),
-                retention,
-                max_failed,
-                contacts,
-                reports_own_join,
-                has_identity,
-                has_order: true,
-            }
-        },
-    )
+    let all = (agents, seeds, retention, max_failed, select(&[1, 4]), own_name, any::<[bool; 2]>());
+    all.prop_map(|(agents, seeds, retention, max_failed, contacts, own_name, [closes, reaps])| {
+        Settings {
+            agents,
+            seeds: agents.min(seeds),
+            retention,
+            max_failed,
+            contacts,
+            reports_own_join: own_name.0,
+            has_identity: own_name.1,
+            has_order: true,
+            closes,
+            reaps,
+        }
+    })
 }
 
 /// Draws changes, each with the pause after it.
@@ -238,6 +263,7 @@ fn histories() -> impl Strategy<Value = Vec<Step>> {
         1 => Just(CutOffAll),
         1 => Just(Heal),
         1 => (1..=MAX_WORKERS).prop_map(Workers),
+        1 => (1..=MAX_WORKERS).prop_map(Layoffs),
     ];
     let seconds = prop_oneof![0..60_u64, 60..3600_u64, 3600..86_400_u64, 86_400..6 * 86_400_u64];
     let step = (change, seconds).prop_map(|(change, it)| [change, Pause(Duration::from_secs(it))]);

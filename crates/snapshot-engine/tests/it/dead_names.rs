@@ -73,7 +73,7 @@ fn a_dead_name_at_the_address_of_a_member_rests_until_the_host_is_alone() {
         let mut host = Host::named();
         host.handle(Event::MemberJoin(member("peer", PEER)));
         host.handle(Event::MemberJoin(member(name, OLD)));
-        assert_eq!(host.day(answers)[0], 1, "{name}");
+        assert_eq!(host.day(answers)[0], 0, "{name}");
         for (name, addr) in [("peer", PEER), ("new", OLD)] {
             host.handle(Event::MemberFailed(member(name, addr)));
         }
@@ -88,7 +88,7 @@ fn a_dead_name_is_dialled_again_if_the_member_gives_up_the_address() {
         let mut host = Host::named();
         host.handle(Event::MemberJoin(member("peer", PEER)));
         host.handle(Event::MemberJoin(new));
-        assert_eq!(host.day(true)[0], 1);
+        assert_eq!(host.day(true)[0], 0);
         host.handle(event);
         assert!(host.day(false)[0] > 1000, "{event:?}");
     }

@@ -26,6 +26,7 @@ mod life;
 mod missing;
 mod pace;
 mod padded_names;
+mod partitions;
 mod ports;
 mod rejoin;
 mod replay;

@@ -181,7 +181,7 @@ fn a_rejoin_still_dials_a_node_that_the_file_has_dropped_as_missing() {
         Driver::open(&with_rule(|it| it.max_failed = 0), &file_with(3)).without_ledger();
     let mut rejoin = driver.engine.rejoin(driver.now, 7);
     driver.join("peer", "10.0.0.2:7946");
-    join(&mut rejoin, driver.now.instant, "peer");
+    rejoin.handle_event(driver.now.instant, &Event::MemberJoin(member("peer", "10.0.0.2:7946")));
     driver.advance(2 * AFTER);
     assert!(matches!(rejoin.poll(driver.now.instant), Next::Try { .. }));
     assert_eq!((alive(&mut driver), rejoin.remaining()), (2, 3));

@@ -1,5 +1,6 @@
 //! How often an agent dials, and how soon it still finds the other side of a partition. `--nocapture` shows the figures.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use proptest::prelude::{ProptestConfig, prop_assert, prop_oneof, proptest};
@@ -126,6 +127,75 @@ fn a_seed_that_answers_but_is_no_member_is_dialled_slowly() {
     assert!(agent.dial(SECOND).iter().any(|it| it.1 == "seed-0:1"), "the agent is isolated");
 }
 
+#[test]
+fn the_failure_of_a_member_makes_a_seed_due_that_has_answered() {
+    for seed in 0..100 {
+        let mut agent = Agent { answers: true, ..Agent::start(0, 1, seed) };
+        agent.record("peer", 2, true);
+        agent.dial(HOUR);
+        agent.record("peer", 1, false);
+        assert!(agent.dial(15 * SECOND).iter().any(|it| it.1 == "seed-0:1"), "{seed}");
+    }
+}
+
+#[test]
+fn a_host_that_only_sends_datagrams_makes_at_most_100_contacts_a_second() {
+    for peers in [0, 1] {
+        let mut agent = Agent::start(0, 1, 7);
+        agent.record("peer", peers, true);
+        agent.lose("worker", 9996);
+        agent.lose("last", 4);
+        let contacts = agent.dial(4 * MINUTE);
+        assert!(contacts.windows(101).all(|it| it[0].0 + SECOND <= it[100].0));
+        let first: BTreeSet<_> = contacts[..12].iter().map(|it| it.1.as_str()).collect();
+        assert!(first.is_superset(&["last-0:1", "last-3:1", "seed-0:1"].into()), "{first:?}");
+        let all: BTreeSet<_> = contacts.iter().map(|it| &it.1).collect();
+        assert_eq!(all.len(), 10_001);
+    }
+}
+
+#[test]
+fn a_seed_is_first_or_second_and_each_of_three_is_dialled_every_three_minutes() {
+    for (stale, workers, peers) in [(0, 10_000, 0), (10_000, 0, 0), (300, 10_000, 1)] {
+        let mut agent = Agent { timeout: 10 * SECOND, ..Agent::start(stale, 3, 7) };
+        agent.record("peer", peers, true);
+        agent.lose("worker", workers);
+        agent.now = agent.now + SECOND;
+        let (begin, contacts) = (agent.now, agent.dial(5 * HOUR));
+        assert!(contacts[..2].iter().any(|it| it.1.starts_with("seed")));
+        for n in 0..3 {
+            let gap = longest_gap([begin, agent.now], &contacts, &format!("seed-{n}:1"));
+            assert!(gap <= 3 * MINUTE, "{gap:?} with {stale} and {workers} dead nodes");
+        }
+    }
+}
+
+#[test]
+fn each_of_10_000_dead_nodes_is_dialled_within_a_week() {
+    for (stale, peers) in [(0, 0), (0, 1), (5000, 1)] {
+        let mut agent = Agent { timeout: 10 * SECOND, ..Agent::start(stale, 3, 7) };
+        agent.record("peer", peers, true);
+        agent.lose("worker", 10_000 - stale);
+        for _ in 0..2 {
+            let week = agent.dial(7 * 24 * HOUR).into_iter().map(|it| it.1);
+            assert_eq!(week.collect::<BTreeSet<_>>().len(), 10_003, "{stale} {peers}");
+        }
+    }
+}
+
+#[test]
+fn a_node_that_went_while_the_agent_was_off_is_dialled_only_for_the_retention() {
+    for stale in [1, 40] {
+        let mut agent = Agent::start(stale, 0, 7);
+        for (peers, days, expect) in [(0, 40, stale), (1, 29, stale), (1, 2, 0)] {
+            agent.record("peer", peers, true);
+            agent.now = agent.now + days * 24 * HOUR;
+            let dialled: BTreeSet<_> = agent.dial(HOUR).into_iter().map(|it| it.1).collect();
+            assert_eq!(dialled.len(), expect, "{days} days with {peers} peers");
+        }
+    }
+}
+
 /// It simulates 50 of the agents, and counts each of their contacts a hundred times.
 #[test]
 fn five_thousand_agents_together_dial_a_dead_node_about_once_a_second() {
@@ -178,7 +248,7 @@ fn an_agent_whose_large_cluster_falls_apart_does_not_finish_its_long_pause() {
 
 #[test]
 fn the_28_nodes_before_the_last_four_are_dialled_as_often_as_the_guide_says() {
-    for (seeds, limit) in [(0, 20 * MINUTE), (20, 70 * MINUTE)] {
+    for seeds in [0, 1, 20] {
         for peers in [0, 1] {
             let mut agent = Agent { timeout: 10 * SECOND, ..Agent::start(300, seeds, 7) };
             agent.record("peer", 1, true);
@@ -190,7 +260,7 @@ fn the_28_nodes_before_the_last_four_are_dialled_as_often_as_the_guide_says() {
             let (begin, contacts) = (agent.now, agent.dial(5 * HOUR));
             let gap = |n| longest_gap([begin, agent.now], &contacts, &format!("recent-{n}:1"));
             let gap = (0..28).map(gap).max().unwrap();
-            assert!(gap <= limit, "{gap:?} with {seeds} seeds and {peers} peers");
+            assert!(gap <= 30 * MINUTE, "{gap:?} with {seeds} seeds and {peers} peers");
         }
     }
 }

@@ -471,8 +471,8 @@ fn longest_pause_of_a_seed(
             targets.insert(addr.to_owned(), Seen::default());
             for (waiting, seen) in &mut targets {
                 seen.passed_by += usize::from(seen.due.is_some_and(|due| due <= now));
-                let of_its_kind = if waiting.starts_with("seed") { seeds } else { nodes };
-                assert!(seen.passed_by < 2 * of_its_kind, "{waiting} starves at {now:?}");
+                let limit = if waiting.starts_with("seed") { 6 * seeds } else { 2 * nodes };
+                assert!(seen.passed_by < limit, "{waiting} starves at {now:?}");
             }
             let last = last_tried.insert(addr.to_owned(), now).unwrap_or_default();
             if addr.starts_with("seed") {
@@ -498,12 +498,11 @@ fn longest_pause_of_a_seed(
 }
 
 #[test]
-fn a_seed_among_200_dead_nodes_is_tried_every_50_seconds() {
+fn a_seed_among_200_dead_nodes_is_tried_every_minute() {
     for threads in [1, 4] {
         let dead = || (Duration::from_secs(10), false);
         let longest = longest_pause_of_a_seed([200, 1, threads], dead);
-        // Its own attempt, its back-off, and the attempt that is in progress when it is due.
-        assert!((20..=50).contains(&longest.as_secs()), "{threads} threads: {longest:?}");
+        assert!((20..=60).contains(&longest.as_secs()), "{threads} threads: {longest:?}");
     }
 }
 
@@ -533,12 +532,12 @@ proptest! {
         let (policy, now) = (Policy::default(), Now::default());
         let mut state = State::new(&policy, 1);
         for node in 0..candidates {
-            state.apply(&Record::parse(format!("alive: n{node} old:1").as_bytes()).unwrap());
+            state.apply(&Record::parse(format!("alive: n{node} old-{node}:1").as_bytes()).unwrap());
         }
         let mut engine = Engine::new(policy, state, LogStart::Disabled);
         let (mut rejoin, mut members) = (engine.rejoin(now, 1), BTreeSet::new());
         for (kind, node, port) in events {
-            let (name, addr) = (name(node), format!("new:{port}"));
+            let (name, addr) = (name(node), format!("new-{node}:{port}"));
             let member = Member::of(&name, &addr).unwrap();
             let kinds: [fn(_) -> _; 5] = [
                 Event::MemberJoin,

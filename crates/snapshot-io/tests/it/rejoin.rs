@@ -7,7 +7,7 @@ use std::sync::mpsc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use snapshot_io::sim::SimStorage;
-use snapshot_io::{Event, Identity, Member, Options, Rejoiner, Snapshotter};
+use snapshot_io::{Contact, Event, Identity, Member, Options, Rejoiner, Snapshotter};
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
@@ -29,6 +29,16 @@ async fn dialled(rejoiner: &Rejoiner, seconds: u64) -> Vec<String> {
     };
     timeout(Duration::from_secs(seconds), rejoiner.run_async(join, sleep)).await.unwrap_err();
     Vec::from_iter(dialled)
+}
+
+/// Waits until a contact is due.
+fn next_contact(rejoiner: &Rejoiner) -> Contact {
+    let mut contact = None;
+    test_support::wait_until("a contact", || {
+        contact = rejoiner.poll_contact();
+        contact.is_some()
+    });
+    contact.unwrap()
 }
 
 #[test]
@@ -136,19 +146,15 @@ fn an_event_loop_polls_contacts_and_their_time() {
     }
     assert!(rejoiner.poll_timeout().is_some_and(|time| time <= Duration::from_secs(1)));
     log.record_alive("seed", "seed:1").unwrap();
-    let mut retry = None;
-    test_support::wait_until("the retry", || {
-        retry = rejoiner.poll_contact();
-        retry.is_some()
-    });
-    assert_eq!(retry.as_ref().unwrap().name(), silent);
+    let retry = next_contact(&rejoiner);
+    assert_eq!(retry.name(), silent);
 
     drop((retry, log));
     assert_eq!(rejoiner.poll_timeout(), None, "the snapshot is closed");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rejoiner_keeps_the_limits_of_its_snapshot_and_dials_the_lost_peer_first() {
+async fn a_rejoiner_keeps_the_limits_of_its_snapshot_and_soon_dials_the_lost_peer() {
     let limits = [
         (Options::new(), 301),
         (Options::new().max_failed(7), 7),
@@ -168,8 +174,7 @@ async fn a_rejoiner_keeps_the_limits_of_its_snapshot_and_dials_the_lost_peer_fir
         timeout(Duration::from_secs(7200), run).await.unwrap_err();
         log.record_failed("peer").unwrap();
         assert_eq!(rejoiner.wanted(), wanted);
-        let first = iter::from_fn(|| rejoiner.poll_contact()).find(|it| it.addr() != "seed:1");
-        assert_eq!(first.unwrap().addr(), "peer:1");
+        assert!((0..3).any(|_| next_contact(&rejoiner).addr() == "peer:1"));
     }
 }
 
@@ -342,8 +347,8 @@ fn a_host_that_records_only_changes_soon_contacts_the_node_that_has_answered() {
     });
     run(&|log| {
         let rejoiner = log.rejoin();
-        let is_peer = |contact: &snapshot_io::Contact| contact.name() == b"node-123";
-        iter::from_fn(|| rejoiner.poll_contact()).find(is_peer).unwrap().finish(true);
+        let is_peer = |contact: &Contact| contact.name() == b"node-123";
+        iter::repeat_with(|| next_contact(&rejoiner)).find(is_peer).unwrap().finish(true);
         log.record_alive("worker", "worker:1").unwrap();
     });
     run(&|log| {

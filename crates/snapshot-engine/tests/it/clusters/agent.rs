@@ -1,12 +1,12 @@
 //! An agent that uses the engine, its file and the rejoin as EMBEDDING.md says.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use snapshot_engine::{Attempt, Event, Identity, Instant, Next, Rejoin, UnixMillis};
+use snapshot_engine::{Attempt, Event, Identity, Instant, Member, Next, Rejoin, UnixMillis};
 
 use super::promises::Promises;
-use super::{Node, Place, Settings};
+use super::{DAY, Node, Place, Settings};
 use crate::common::driver::{Driver, START, member};
 use crate::common::{policy, without_order};
 
@@ -22,7 +22,9 @@ pub(super) struct Agent {
     pub(super) members: BTreeMap<Node, (Place, Duration)>,
     /// The contacts that get no answer, each with its end.
     contacts: Vec<(Attempt, Duration)>,
-    max_contacts: usize,
+    /// The nodes that the gossip will reap, each with the time of its failure.
+    failed: VecDeque<(Duration, Node)>,
+    settings: Settings,
     promises: Promises,
 }
 
@@ -63,22 +65,26 @@ impl Agent {
             rejoin.add_seed(address(seed).as_bytes());
         }
         promises.start(settings, now);
-        let (members, contacts, max_contacts) = (BTreeMap::new(), Vec::new(), settings.contacts);
+        let ((members, contacts, failed), settings) = (Default::default(), *settings);
         let mut agent =
-            Self { driver, rejoin, started: now, members, contacts, max_contacts, promises };
+            Self { driver, rejoin, started: now, members, contacts, failed, settings, promises };
         if settings.reports_own_join {
-            agent.record(own, place, true);
+            agent.record(own, place, |it| Event::MemberJoin(it));
         }
         agent
     }
 
-    /// Kills the agent after its next write. The tests of snapshot-io cover the loss of unwritten events.
+    /// Ends the agent after its next write. The tests of snapshot-io cover the loss of unwritten events.
     pub(super) fn stop(mut self) -> Remains {
+        if self.settings.closes {
+            self.driver.engine.handle_close();
+        }
         self.driver.advance(self.driver.engine.policy().flush_interval);
         Remains { file: self.driver.disk.at_path().map(Vec::from), promises: self.promises }
     }
 
-    /// Sets the clocks, makes the file operations that are due, and ends the contacts whose time is over.
+    /// Sets the clocks, makes the file operations that are due, and ends the contacts and the failed nodes whose time
+    /// is over.
     pub(super) fn advance_to(&mut self, now: Duration) {
         self.driver.wait_until(Instant(now.saturating_sub(self.started)));
         self.driver.run();
@@ -86,13 +92,17 @@ impl Agent {
         for (attempt, _) in self.contacts.extract_if(.., |(_, end)| *end <= now) {
             self.rejoin.handle_result(self.driver.now.instant, attempt, false);
         }
+        while let Some(&(_, node)) = self.failed.front().filter(|it| it.0 + DAY <= now) {
+            self.failed.pop_front();
+            self.record(node, node, |it| Event::MemberReap(it));
+        }
     }
 
     /// Begins the contacts that are due, up to the first one that is answered. Returns the node that has answered,
     /// which may be another one than expected, or the agent itself.
     pub(super) fn dial(&mut self, answers: impl Fn(Place) -> Option<Node>) -> Option<Node> {
         let now = self.driver.now.instant;
-        while self.contacts.len() < self.max_contacts
+        while self.contacts.len() < self.settings.contacts
             && let Next::Try { attempt, addr, .. } = self.rejoin.poll(now)
         {
             if let Some(node) = answers(place_of(addr)) {
@@ -113,14 +123,18 @@ impl Agent {
 
     /// Handles the join of another node.
     pub(super) fn join(&mut self, node: Node, place: Place) {
-        self.record(node, place, true);
+        self.record(node, place, |it| Event::MemberJoin(it));
+        self.failed.retain(|it| it.1 != node);
         self.promises.join(node, place);
     }
 
     /// Handles that a member has failed.
     pub(super) fn lose(&mut self, node: Node) {
         let (place, _) = self.members.remove(&node).unwrap();
-        self.record(node, place, false);
+        self.record(node, place, |it| Event::MemberFailed(it));
+        if self.settings.reaps {
+            self.failed.push_back((self.started + self.driver.now.instant.0, node));
+        }
         self.promises.fail(node);
     }
 
@@ -128,10 +142,9 @@ impl Agent {
         &self.promises
     }
 
-    fn record(&mut self, node: Node, place: Place, is_alive: bool) {
+    fn record(&mut self, node: Node, place: Place, event: fn(Member<'_>) -> Event<'_>) {
         let (name, addr) = (name(node), address(place));
-        let member = member(&name, &addr);
-        let event = if is_alive { Event::MemberJoin(member) } else { Event::MemberFailed(member) };
+        let event = event(member(&name, &addr));
         self.rejoin.handle_event(self.driver.now.instant, &event);
         self.driver.record(event);
     }

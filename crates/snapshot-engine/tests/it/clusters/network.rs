@@ -75,7 +75,10 @@ impl Network {
             Step::CutOffAll => self.divide(|node| node),
             Step::Heal => self.divide(|_| 0),
             Step::Workers(count) => self.churn(count),
-            Step::Guests(count) => self.add_guests(count),
+            Step::Layoffs(count) => self.add_nodes(count, |agent, node, now| {
+                agent.hear(node, node, now);
+            }),
+            Step::Guests(count) => self.add_nodes(count, |agent, node, _| agent.join(node, node)),
             Step::Pool(number, count) => {
                 let first = POOLS + number * POOL_SIZE;
                 for agent in self.machines.iter_mut().filter_map(|it| it.agent.as_mut()) {
@@ -174,12 +177,13 @@ impl Network {
         self.nodes += workers;
     }
 
-    fn add_guests(&mut self, count: usize) {
+    /// Gives each cluster this many new nodes. `add` gets each with each of its agents, and the time.
+    fn add_nodes(&mut self, count: usize, add: fn(&mut Agent, Node, Duration)) {
         let clusters: BTreeSet<_> = self.machines.iter().map(|it| it.cluster).collect();
         for cluster in clusters {
             let machines = self.machines.iter_mut().filter(|it| it.cluster == cluster);
             for agent in machines.filter_map(|it| it.agent.as_mut()) {
-                (self.nodes..self.nodes + count).for_each(|it| agent.join(it, it));
+                (self.nodes..self.nodes + count).for_each(|it| add(agent, it, self.now));
             }
             self.nodes += count;
         }

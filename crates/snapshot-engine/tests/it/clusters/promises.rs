@@ -12,7 +12,7 @@ use super::{Node, Place, Settings};
 pub(super) enum Limit {
     /// The node is no seed, and has never been a member.
     NeverMet,
-    /// The agent has had a peer for `failed_retention` in this run, after the node had failed.
+    /// The agent has had a peer for `failed_retention` in this run, after the node went missing.
     Retention,
     /// `max_failed` other nodes have failed since.
     MaxFailed,
@@ -76,6 +76,9 @@ impl Promises {
         let known = self.nodes.get_mut(&node).unwrap();
         (known.is_member, known.failed_at) = (false, Some(self.now));
         known.missing_at = self.with_peer;
+        if self.nodes.len() <= self.settings.max_failed {
+            return;
+        }
         let failures: Vec<_> = self.nodes.values().filter_map(|known| known.failed_at).collect();
         for known in self.nodes.values_mut() {
             let Some(at) = known.failed_at else { continue };
@@ -98,6 +101,6 @@ impl Promises {
     }
 
     fn is_expired(&self, known: &Known) -> bool {
-        known.failed_at.is_some() && known.missing_at + self.settings.retention < self.with_peer
+        known.missing_at + self.settings.retention < self.with_peer
     }
 }

@@ -195,24 +195,24 @@ proptest! {
     }
 
     #[test]
-    fn a_rejoin_tries_each_candidate_that_is_no_member(history in history(), seed in any::<u64>()) {
+    fn a_rejoin_tries_each_candidate_whose_address_no_member_has(history in history(), seed in any::<u64>()) {
         let mut driver = after(&history);
         let candidates = driver.engine.rejoin_candidates(seed);
-        let mut untried: Vec<_> = candidates.map(|of| of.name.as_bytes().to_vec()).collect();
+        let mut untried: Vec<_> = candidates.map(|of| (of.name.as_bytes().to_vec(), of.addr.to_string())).collect();
         let state = driver.engine.state();
         prop_assert_eq!(untried.len(), state.len() + state.failed_len());
         for member in driver.engine.members() {
-            untried.retain(|name| name != member.name().as_bytes());
+            untried.retain(|(_, addr)| *addr != member.addr().to_string());
         }
         let (mut rejoin, mut now) = (driver.engine.rejoin(driver.now, seed), driver.now.instant);
         for _ in 0..1000 {
             if let Next::Try { attempt, name, .. } = rejoin.poll(now) {
-                untried.retain(|other| other != name);
+                untried.retain(|(other, _)| other != name);
                 rejoin.handle_result(now, attempt, false);
             }
             now = now + 10_000 * MS;
         }
-        prop_assert_eq!(untried, Vec::<Vec<u8>>::new());
+        prop_assert_eq!(untried, []);
     }
 
     #[test]
