@@ -50,7 +50,7 @@ pub(crate) async fn render(agent: &Agent) -> String {
     page.gauge("query_clock", "The Lamport clock of queries.", engine.get_query_time());
     let search = &agent.search;
     let [tried, reached] = [&search.tried, &search.reached].map(|it| it.load(Ordering::Relaxed));
-    page.gauge("rejoin_remaining", "Missing nodes of the snapshot.", search.rejoiner.wanted());
+    page.0.rejoiner("serfsnap", &[], &search.rejoiner);
     page.counter("rejoin_tried", "Contacts with nodes of the snapshot.", tried);
     page.counter("rejoin_reached", "Successful contacts with nodes of the snapshot.", reached);
 

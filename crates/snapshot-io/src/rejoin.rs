@@ -4,14 +4,19 @@ use std::sync::{Arc, Weak};
 use std::task::Waker;
 use std::time::{Duration, Instant};
 
-use snapshot_engine::{Name, Next, Rejoin};
+use snapshot_engine::{Addr, Name, Next, Rejoin};
 
-use crate::sync::{Condvar, Mutex};
+use self::isolation::Isolation;
+use crate::report::Report;
+use crate::report::queue::Delivery;
+use crate::sync::{Condvar, Mutex, MutexGuard};
 use crate::{Address, Snapshotter, time};
 
 pub(crate) mod candidate;
 mod contact;
+mod isolation;
 mod rejoiners;
+mod status;
 mod task;
 
 pub use contact::Contact;
@@ -24,9 +29,9 @@ pub(crate) use rejoiners::Rejoiners;
 /// [`run`](Self::run) on a thread, [`run_async`](Self::run_async) in a task, or [`poll_contact`](Self::poll_contact) in an
 /// event loop.
 ///
-/// Without a peer, a contact is due again at most 30 s after its end. Once the host has had a peer for five minutes, it makes
-/// at most one contact in 7 s, and fewer in a large cluster. [`Rejoin`] has the exact rules, and the order of the contacts.
-/// Failed nodes are forgotten by [`failed_retention`](crate::Options::failed_retention) and
+/// Without a peer, a contact is due again at most 30 s after its end, and the log warns of the isolation. Once the host has had
+/// a peer for five minutes, it makes at most one contact in 7 s, and fewer in a large cluster. [`Rejoin`] has the exact rules,
+/// and the order of the contacts. Missing nodes are forgotten by [`failed_retention`](crate::Options::failed_retention) and
 /// [`max_failed`](crate::Options::max_failed).
 ///
 /// **The rejoiner dials old addresses, at which a node of another cluster may now listen**, and
@@ -58,6 +63,8 @@ struct Shared {
     /// Wakes the threads that wait for a change.
     changed: Condvar,
     snapshot: Weak<crate::writer::shared::Shared>,
+    /// Takes reports without the lock of the snapshot, which a caller of the rejoiner may hold.
+    reports: Arc<Delivery>,
 }
 
 /// The data under the lock.
@@ -70,6 +77,9 @@ struct Schedule {
     lead: Duration,
     /// The tasks that wait for a change.
     wakers: Vec<Waker>,
+    seeds: usize,
+    isolation: Isolation,
+    is_cancelled: bool,
 }
 
 /// What a run does next.
@@ -91,9 +101,15 @@ impl Snapshotter {
             let now = self.now();
             let rejoin = self.with_engine(|engine| engine.rejoin(now, time::seed()));
             let (origin, lead) = (Instant::now(), now.instant.0);
-            let schedule = Mutex::new(Schedule { rejoin, origin, lead, wakers: Vec::new() });
-            let snapshot = Arc::downgrade(self.shared());
-            Rejoiner(Arc::new(Shared { schedule, changed: Condvar::new(), snapshot }))
+            let (wakers, seeds, isolation, is_cancelled) = Default::default();
+            let schedule =
+                Schedule { rejoin, origin, lead, wakers, seeds, isolation, is_cancelled };
+            Rejoiner(Arc::new(Shared {
+                schedule: Mutex::new(schedule),
+                changed: Condvar::new(),
+                snapshot: Arc::downgrade(self.shared()),
+                reports: Arc::clone(&self.shared().lock().reports.delivery),
+            }))
         })
     }
 }
@@ -103,16 +119,22 @@ impl Rejoiner {
     ///
     /// They are contacted with an empty name, and the list may include the host's own address. A host that has a peer skips a
     /// seed while a member is recorded with the same text as its address. It still dials a host name that answers, but
-    /// only every five to ten minutes.
+    /// only every five to ten minutes, and after a member has failed.
     ///
-    /// White space around a seed is ignored. An empty seed, as from a variable that is not set, is skipped and logged.
+    /// White space around a seed is ignored. An empty seed, as from a variable that is not set, is skipped and logged. A seed
+    /// that is not `host:port` is logged, too, but still passed to the host, whose engine may have a default port.
     #[must_use]
     pub fn with_seeds<'a>(self, seeds: impl IntoIterator<Item = impl Into<Address<'a>>>) -> Self {
         for seed in seeds {
-            match (seed.into().as_bytes().trim_ascii(), self.0.snapshot.upgrade()) {
-                (b"", Some(snapshot)) => snapshot.lock().reports.push_empty_seed(),
-                (seed, _) => self.change(|rejoin, _| rejoin.add_seed(seed)),
+            let seed = seed.into();
+            let seed = seed.as_bytes().trim_ascii();
+            if Addr::dialable(seed).is_none() {
+                self.0.reports.push(Report::OddSeed(Report::shown(seed)));
             }
+            self.change(|schedule, _| {
+                schedule.rejoin.add_seed(seed);
+                schedule.seeds += usize::from(!seed.is_empty());
+            });
         }
         self
     }
@@ -134,19 +156,15 @@ impl Rejoiner {
                     schedule = self.0.schedule.lock();
                 }
                 Step::Wait(at) => {
-                    match at.and_then(|at| Instant::now().checked_add(schedule.time_until(at))) {
-                        Some(at) => drop(self.0.changed.wait_until(&mut schedule, at)),
-                        None => self.0.changed.wait(&mut schedule),
-                    }
+                    let at = at.and_then(|at| Instant::now().checked_add(schedule.time_until(at)));
+                    self.0.wait(&mut schedule, at);
                 }
             }
         }
     }
 
     /// Returns a contact that is due, without blocking. At most four are in progress at a time, but a contact no longer
-    /// counts among them once its node is recorded as alive, failed or gone.
-    ///
-    /// Record all queued events first, because a call after each of many failures takes quadratic time.
+    /// counts among them once its node is recorded as alive, failed or gone. At most 100 begin in a second.
     ///
     /// Call it until it returns `None`: after events were recorded, after a contact has ended, and when
     /// [`poll_timeout`](Self::poll_timeout) is over. It may return contacts again later, if a member fails.
@@ -182,13 +200,7 @@ impl Rejoiner {
 
     /// Ends every run, and all later ones at once.
     pub fn cancel(&self) {
-        self.change(|rejoin, _| rejoin.cancel());
-    }
-
-    /// Returns the number of missing nodes that are dialled, without the seeds.
-    #[must_use]
-    pub fn wanted(&self) -> usize {
-        self.0.schedule.lock().rejoin.remaining()
+        self.change(|schedule, _| schedule.cancel());
     }
 
     fn step(&self, schedule: &mut Schedule) -> Step {
@@ -197,7 +209,14 @@ impl Rejoiner {
             Next::Done => Step::Done,
             Next::Wait(at) => Step::Wait(at),
             Next::Try { attempt, name, addr } => {
-                Step::Contact(Contact::new(self.clone(), attempt, name, addr))
+                let contact = Contact::new(self.clone(), attempt, name, addr);
+                let Schedule { rejoin, isolation, seeds, .. } = schedule;
+                if !rejoin.has_peer()
+                    && let Some(report) = isolation.handle_contact(now, rejoin.remaining(), *seeds)
+                {
+                    self.0.reports.push(report);
+                }
+                Step::Contact(contact)
             }
         }
     }
@@ -213,7 +232,7 @@ impl Rejoiner {
     }
 
     /// Changes the schedule, and wakes all runs.
-    fn change(&self, change: impl FnOnce(&mut Rejoin, snapshot_engine::Instant)) {
+    fn change(&self, change: impl FnOnce(&mut Schedule, snapshot_engine::Instant)) {
         self.0.change(change).into_iter().for_each(Waker::wake);
     }
 }
@@ -221,16 +240,41 @@ impl Rejoiner {
 impl Shared {
     /// Changes the schedule and wakes the threads. Returns the tasks, which the caller wakes while it holds no lock.
     #[must_use]
-    fn change(&self, change: impl FnOnce(&mut Rejoin, snapshot_engine::Instant)) -> Vec<Waker> {
+    fn change(&self, change: impl FnOnce(&mut Schedule, snapshot_engine::Instant)) -> Vec<Waker> {
         let mut schedule = self.schedule.lock();
         let now = schedule.now();
-        change(&mut schedule.rejoin, now);
+        change(&mut schedule, now);
+        if schedule.rejoin.has_peer()
+            && let Some(report) = schedule.isolation.end()
+        {
+            self.reports.push(report);
+        }
         self.changed.notify_all();
         std::mem::take(&mut schedule.wakers)
+    }
+
+    /// Waits for a change, at most until this time.
+    fn wait(&self, schedule: &mut MutexGuard<'_, Schedule>, until: Option<Instant>) {
+        match until {
+            Some(at) => drop(self.changed.wait_until(schedule, at)),
+            None => self.changed.wait(schedule),
+        }
     }
 }
 
 impl Schedule {
+    fn cancel(&mut self) {
+        self.rejoin.cancel();
+        self.is_cancelled = true;
+    }
+
+    /// Lets the next change wake this task.
+    fn register(&mut self, waker: &Waker) {
+        if !self.wakers.iter().any(|other| other.will_wake(waker)) {
+            self.wakers.push(waker.clone());
+        }
+    }
+
     fn now(&self) -> snapshot_engine::Instant {
         snapshot_engine::Instant(self.origin.elapsed() + self.lead)
     }

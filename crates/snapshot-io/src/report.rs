@@ -23,8 +23,27 @@ pub(crate) enum Report {
     Health(Health, Option<NotDurable>, Listeners),
     /// An event that was not recorded, and the number of those with this kind of cause.
     Lost(Loss, u64),
-    /// A seed of the host was empty.
-    EmptySeed,
+    /// The first bytes of a seed that is not `host:port`.
+    OddSeed(Vec<u8>),
+    /// A round of contacts has ended without a peer. The contacts count from the beginning of the isolation.
+    Isolated { contacts: u64, missing: usize, seeds: usize },
+    /// The isolation of which the log has warned is over.
+    HasPeer { contacts: u64 },
+}
+
+impl Report {
+    /// Returns whether something that can repeat without end is reported this time: the first, the tenth, the hundredth, and
+    /// so on.
+    pub(crate) const fn is_due(count: u64) -> bool {
+        count == 10_u64.pow(count.ilog10())
+    }
+
+    /// Returns the bytes of a name or an address that a report shows.
+    pub(crate) fn shown(text: &[u8]) -> Vec<u8> {
+        /// Enough for a host name, and for an id of 64 hexadecimal digits.
+        const SHOWN_BYTES: usize = 120;
+        text[..text.len().min(SHOWN_BYTES)].to_vec()
+    }
 }
 
 /// Why an event was not recorded.
@@ -33,13 +52,4 @@ pub(crate) enum Loss {
     Dropped(Dropped),
     /// It has the first bytes of the member's name.
     Invalid(Vec<u8>, InvalidMember),
-}
-
-impl Loss {
-    /// Returns the loss of an event about the member with this name.
-    pub(crate) fn of_member(name: &[u8], error: InvalidMember) -> Self {
-        /// Enough for a host name, and for an id of 64 hexadecimal digits.
-        const SHOWN_BYTES: usize = 120;
-        Self::Invalid(name[..name.len().min(SHOWN_BYTES)].to_vec(), error)
-    }
 }

@@ -57,7 +57,7 @@ impl Contact {
 
 impl Drop for Contact {
     fn drop(&mut self) {
-        self.rejoiner.change(|rejoin, now| rejoin.handle_result(now, self.attempt, self.success));
+        self.rejoiner.change(|it, now| it.rejoin.handle_result(now, self.attempt, self.success));
     }
 }
 

@@ -3,9 +3,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use snapshot_engine::{Event, Instant, Membership, Rejoin};
+use snapshot_engine::{Event, Instant, Membership};
 
-use super::{Rejoiner, Shared};
+use super::{Rejoiner, Schedule, Shared};
 use crate::report::callbacks::Callbacks;
 use crate::sync::Mutex;
 
@@ -54,9 +54,9 @@ impl Rejoiners {
             return self.end(callbacks);
         }
         if self.has_any.load(Ordering::Relaxed) && events.iter().any(|it| it.member().is_some()) {
-            let handle = |rejoin: &mut Rejoin, now| {
+            let handle = |schedule: &mut Schedule, now| {
                 for event in events {
-                    rejoin.handle_event(now, event);
+                    schedule.rejoin.handle_event(now, event);
                 }
             };
             self.change(handle, callbacks);
@@ -65,16 +65,16 @@ impl Rejoiners {
 
     /// Reports the state of a node in the host's membership.
     pub(crate) fn member(&self, name: &[u8], membership: Membership, callbacks: &Callbacks) {
-        self.change(|rejoin, now| rejoin.handle_member(now, name, membership), callbacks);
+        self.change(|it, now| it.rejoin.handle_member(now, name, membership), callbacks);
     }
 
     /// Cancels all rejoiners, and those that are created later.
     pub(crate) fn end(&self, callbacks: &Callbacks) {
         self.list.lock().has_ended = true;
-        self.change(|rejoin, _| rejoin.cancel(), callbacks);
+        self.change(|schedule, _| schedule.cancel(), callbacks);
     }
 
-    fn change(&self, change: impl Fn(&mut Rejoin, Instant), callbacks: &Callbacks) {
+    fn change(&self, change: impl Fn(&mut Schedule, Instant), callbacks: &Callbacks) {
         let mut wakers = Vec::new();
         let mut list = self.list.lock();
         list.all.retain(|rejoiner| {

@@ -77,9 +77,8 @@ impl Rejoiner {
     fn step_or_register(&self, context: &Context<'_>) -> Step {
         let mut schedule = self.0.schedule.lock();
         let step = self.step(&mut schedule);
-        let is_registered = schedule.wakers.iter().any(|waker| waker.will_wake(context.waker()));
-        if matches!(step, Step::Wait(_)) && !is_registered {
-            schedule.wakers.push(context.waker().clone());
+        if matches!(step, Step::Wait(_)) {
+            schedule.register(context.waker());
         }
         step
     }

@@ -83,8 +83,25 @@ pub(super) fn lost(path: &Path, loss: &Loss, count: u64) {
     }
 }
 
-pub(super) fn empty_seed(path: &Path) {
-    line!(warn, path, "an empty seed is skipped; check the seeds in the agent's configuration");
+pub(super) fn odd_seed(path: &Path, seed: &[u8]) {
+    let what = match seed {
+        b"" => "an empty seed is skipped".to_owned(),
+        _ => format!("the seed `{}` has no port, or is not host:port", Escaped(seed)),
+    };
+    line!(warn, path, "{what}; check the seeds in the agent's configuration");
+}
+
+pub(super) fn isolated(path: &Path, contacts: u64, missing: usize, seeds: usize) {
+    line!(
+        warn,
+        path,
+        "isolated: no contact has found a peer (contacts: {contacts}, missing nodes: {missing}, seeds: {seeds}); \
+         the agent keeps dialling, so check its network and its seeds"
+    );
+}
+
+pub(super) fn has_peer(path: &Path, contacts: u64) {
+    line!(info, path, "no longer isolated: the agent has a peer (contacts: {contacts})");
 }
 
 /// Returns whether the file had more than the torn end of an ordinary crash.

@@ -70,7 +70,7 @@ impl ReportQueue {
     /// Adds what `open` has found, unless the file and the health are as usual.
     pub(crate) fn push_opened(&self, recovery: &Recovery) {
         if log::is_notable(recovery, self.last.0) {
-            self.push(Report::Opened(Box::new(recovery.clone()), self.last.0));
+            self.delivery.push(Report::Opened(Box::new(recovery.clone()), self.last.0));
         }
     }
 
@@ -79,7 +79,7 @@ impl ReportQueue {
         let message = failure.map(ToString::to_string);
         if health != self.last.0 || (message.is_some() && message != self.last.1) {
             self.last = (health, message);
-            self.push(Report::Health(health, failure.cloned(), self.listeners.clone()));
+            self.delivery.push(Report::Health(health, failure.cloned(), self.listeners.clone()));
         }
     }
 
@@ -88,31 +88,27 @@ impl ReportQueue {
     pub(crate) fn push_loss(&mut self, loss: Loss) {
         let cause = if let Loss::Dropped(cause) = loss { Some(cause) } else { None };
         let count = *self.losses.entry(cause).and_modify(|count| *count += 1).or_insert(1);
-        if count == 10_u64.pow(count.ilog10()) {
-            self.push(Report::Lost(loss, count));
-        }
-    }
-
-    pub(crate) fn push_empty_seed(&self) {
-        self.push(Report::EmptySeed);
-    }
-
-    fn push(&self, report: Report) {
-        let mut queue = self.delivery.queue.lock();
-        if queue.reports.len() == MAX_WAITING {
-            queue.reports.pop_front();
-        }
-        queue.reports.push_back(report);
-        if queue.running_since.is_none() {
-            let delivery = Arc::clone(&self.delivery);
-            let thread = thread::Builder::new().name("snapshot-report".into());
-            // If no thread can start, the reports wait for the next one.
-            queue.running_since = thread.spawn(move || delivery.run()).ok().map(|_| Instant::now());
+        if Report::is_due(count) {
+            self.delivery.push(Report::Lost(loss, count));
         }
     }
 }
 
 impl Delivery {
+    pub(crate) fn push(self: &Arc<Self>, report: Report) {
+        let mut queue = self.queue.lock();
+        if queue.reports.len() == MAX_WAITING {
+            queue.reports.pop_front();
+        }
+        queue.reports.push_back(report);
+        if queue.running_since.is_none() {
+            let delivery = Arc::clone(self);
+            let thread = thread::Builder::new().name("snapshot-report".into());
+            // If no thread can start, the reports wait for the next one.
+            queue.running_since = thread.spawn(move || delivery.run()).ok().map(|_| Instant::now());
+        }
+    }
+
     /// Waits until the host has all reports, unless it blocks. No lock of the snapshot may be held.
     pub(crate) fn wait(&self) {
         let mut queue = self.queue.lock();

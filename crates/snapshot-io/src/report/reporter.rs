@@ -38,7 +38,11 @@ impl Reporter {
         match report {
             Report::Opened(recovery, health) => callbacks.call(|| log::opened(recovery, *health)),
             Report::Lost(loss, count) => callbacks.call(|| log::lost(&self.path, loss, *count)),
-            Report::EmptySeed => callbacks.call(|| log::empty_seed(&self.path)),
+            Report::OddSeed(seed) => callbacks.call(|| log::odd_seed(&self.path, seed)),
+            &Report::Isolated { contacts, missing, seeds } => {
+                callbacks.call(|| log::isolated(&self.path, contacts, missing, seeds));
+            }
+            Report::HasPeer { contacts } => callbacks.call(|| log::has_peer(&self.path, *contacts)),
             Report::Health(health, failure, listeners) => {
                 self.report_error(*health, failure.as_ref(), listeners, callbacks);
                 self.report_health(*health, listeners, callbacks);

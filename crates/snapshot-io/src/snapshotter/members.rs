@@ -9,7 +9,7 @@ use snapshot_engine::{Event, InvalidMember, Member, Membership, Position};
 use snapshot_format::formatting::Escaped;
 
 use crate::Snapshotter;
-use crate::report::Loss;
+use crate::report::{Loss, Report};
 
 /// Stands for the address of an event that ignores it.
 const IGNORED: &[u8] = b"0.0.0.0:1";
@@ -134,7 +134,7 @@ impl Snapshotter {
     #[inline]
     fn member<'a>(&self, name: &'a [u8], addr: &'a [u8]) -> Result<Member<'a>, InvalidMember> {
         Member::new(name, addr).inspect_err(|error| {
-            self.shared().lock().reports.push_loss(Loss::of_member(name, *error));
+            self.shared().lock().reports.push_loss(Loss::Invalid(Report::shown(name), *error));
         })
     }
 }

@@ -356,3 +356,54 @@ fn a_host_that_records_only_changes_soon_contacts_the_node_that_has_answered() {
         assert!((0..3).any(|_| rejoiner.poll_contact().unwrap().name() == b"node-123"));
     });
 }
+
+#[test]
+fn the_metrics_show_an_isolation_and_its_end() {
+    let log = restarted(&["a", "b"]);
+    let rejoiner = log.rejoin().with_seeds(["seed:1"]);
+    let check = |expect: [u64; 3]| {
+        let mut page = snapshot_io::MetricsPage::new();
+        page.rejoiner("x", &[("pool", "lan")], &rejoiner);
+        let names = ["has_peer", "rejoin_remaining", "rejoin_contacts_total"];
+        for (name, value) in names.into_iter().zip(expect) {
+            let sample = format!("\nx_{name}{{pool=\"lan\"}} {value}\n");
+            assert!(page.to_string().contains(&sample), "{page}");
+        }
+    };
+    log.record_alive("own", "own:1").unwrap();
+    check([0, 2, 0]);
+    let contacts = [(); 3].map(|()| rejoiner.poll_contact().unwrap());
+    check([0, 2, 3]);
+    drop(contacts);
+    log.record_alive("a", "a:1").unwrap();
+    check([1, 1, 3]);
+    log.record_failed("a").unwrap();
+    check([0, 2, 3]);
+}
+
+/// At a first start no node is missing, so `wanted` is 0 all the time.
+#[tokio::test]
+async fn the_wait_for_a_peer_ends_with_a_peer_or_with_the_snapshot() {
+    type End = fn(&Snapshotter);
+    let ends: [(End, bool); 3] = [
+        (|log| _ = log.record_alive("seed", "seed:1"), true),
+        (|log| drop(log.leave()), false),
+        (|log| drop(log.clone().close()), false),
+    ];
+    test_support::watch();
+    for (end, has_peer) in ends {
+        let log = restarted(&[]);
+        let rejoiner = log.rejoin().with_seeds(["seed:1"]);
+        log.record_alive("own", "own:1").unwrap();
+        next_contact(&rejoiner).finish(true);
+        assert!(!rejoiner.wait_for_peer(Duration::from_millis(1)), "an answer is no member");
+        let blocking = rejoiner.clone();
+        let thread = std::thread::spawn(move || blocking.wait_for_peer(Duration::MAX));
+        let waiting = rejoiner.clone();
+        let task = tokio::spawn(async move { waiting.wait_for_peer_async().await });
+        yield_now().await;
+        assert!(!task.is_finished());
+        end(&log);
+        assert_eq!([task.await.unwrap(), thread.join().unwrap()], [has_peer; 2]);
+    }
+}

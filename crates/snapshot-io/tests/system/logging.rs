@@ -1,10 +1,11 @@
 //! What a host with default options finds in its log. A process has only one logger, so each test runs in a child.
 
 use std::sync::Mutex;
+use std::time::Duration;
 
 use log::{Level, LevelFilter, Log, Metadata, Record};
 use snapshot_io::sim::{Call, Fault, SimStorage, errno};
-use snapshot_io::{Event, Identity, OnForeignCluster, Options, Snapshotter, Warning};
+use snapshot_io::{Event, Identity, OnForeignCluster, Options, Rejoiner, Snapshotter, Warning};
 use test_support::wait_until;
 
 use crate::common::{ADDR, DEADLINE, alive, child, fail_next, join, read};
@@ -193,5 +194,59 @@ fn an_empty_seed_is_skipped_with_a_line() {
             contacts.iter().map(|it| it.socket_addr().unwrap().to_string()).collect();
         assert_eq!(addrs, ["10.0.0.1:1", "10.0.0.2:1"]);
         assert!(next_lines(1)[0].starts_with("WARN an empty seed is skipped"));
+    });
+}
+
+#[test]
+fn a_seed_without_a_port_is_named_and_still_dialled() {
+    with_logger("a_seed_without_a_port_is_named_and_still_dialled", |disk| {
+        let log = open(disk);
+        let rejoiner = log.rejoin().with_seeds(["seed.example", "seed.example:1", "::1\n2"]);
+        let named = |seed| {
+            format!(
+                "WARN the seed `{seed}` has no port, or is not host:port; \
+                 check the seeds in the agent's configuration"
+            )
+        };
+        assert_eq!(next_lines(2), ["seed.example", "::1\\n2"].map(named));
+        assert_eq!(rejoiner.poll_contact().unwrap().addr(), "seed.example");
+    });
+}
+
+/// Lets all contacts fail at once, for this much virtual time.
+fn dial(rejoiner: &Rejoiner, time: Duration) {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime.enable_time().start_paused(true).build().unwrap().block_on(async {
+        let run = rejoiner.run_async(|_, _| async { false }, tokio::time::sleep);
+        tokio::time::timeout(time, run).await.unwrap_err();
+    });
+}
+
+#[test]
+fn the_log_has_each_isolation_in_few_lines_and_its_end() {
+    with_logger("the_log_has_each_isolation_in_few_lines_and_its_end", |disk| {
+        let options = Options::new().identity(Identity::of_node("own").unwrap());
+        let (log, _) = options.storage(disk.clone()).open(PATH).unwrap();
+        let rejoiner = log.rejoin().with_seeds(["seed:1"]);
+        // An agent that finds a peer in its first round logs nothing, and nor do contacts with a peer.
+        drop(rejoiner.poll_contact());
+        log.record_alive("a", ADDR).unwrap();
+        dial(&rejoiner, Duration::from_secs(3600));
+        for _ in 0..2 {
+            log.record_failed("a").unwrap();
+            dial(&rejoiner, Duration::from_secs(3 * 3600));
+            log.record_alive("a", ADDR).unwrap();
+            let lines = next_lines(4);
+            let counts = lines[..3].iter().map(|line| {
+                let rest =
+                    line.strip_prefix("WARN isolated: no contact has found a peer (contacts: ");
+                rest.unwrap().split_once(", missing nodes: 1, seeds: 1); ").unwrap().0.len()
+            });
+            assert!(counts.eq([1, 2, 3]), "rounds 1, 10 and 100: {lines:?}");
+            assert!(
+                lines[3].starts_with("INFO no longer isolated: ") && lines.len() == 4,
+                "{lines:?}"
+            );
+        }
     });
 }
