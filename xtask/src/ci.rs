@@ -139,6 +139,12 @@ const BESIDE: &[Step] = &[
         run: |_| soak::soak(2),
     },
     Step {
+        name: "sites",
+        scope: Full,
+        about: "agents of the foca example heal a real partition in which 40 of them are killed",
+        run: |_| run(cargo(["test"]).args(SITES).args(["--", "--nocapture"])),
+    },
+    Step {
         name: "package",
         scope: Full,
         about: "the published crates install and embed outside the checkout",
@@ -209,6 +215,9 @@ const MANUAL: [&str; 7] = [
     "docs::walk_through::notify::",
     "docs::walk_through::restore::",
 ];
+
+/// The arguments of Cargo that select the test of the step `sites`, which `cargo test` and `--all-targets` leave out.
+const SITES: [&str; 2] = ["--test", "sites"];
 
 /// A target without an operating system, for which there is no std.
 const BARE_METAL: &str = "thumbv7m-none-eabi";
@@ -301,7 +310,11 @@ fn clippy(_: &Options) -> Outcome {
     let workspace = ["clippy", "--workspace"];
     let deny_warnings = ["--", "-D", "warnings"];
     run(cargo(workspace).args(["--all-targets", "--all-features"]).args(deny_warnings))?;
-    run(cargo(workspace).args(docker::TESTS).arg("--all-features").args(deny_warnings))?;
+    run(cargo(workspace)
+        .args(docker::TESTS)
+        .args(SITES)
+        .arg("--all-features")
+        .args(deny_warnings))?;
     // Code that only a feature uses is dead code in a build without features. Tests use some of it, too.
     run(cargo(workspace).args(deny_warnings))
 }

@@ -32,7 +32,7 @@ struct Id {
 
 /// Returns the name of a node in the snapshot. It is text, because raw bytes can contain a newline. It lacks the life,
 /// because no event would remove the name of an earlier one.
-fn name(node: u128) -> String {
+pub(crate) fn name(node: u128) -> String {
     format!("{node:032x}")
 }
 
@@ -73,7 +73,7 @@ impl Node {
     }
 
     /// Does everything that is due. It blocks only for a datagram, a new incarnation or the address of a host name.
-    fn step(&mut self) -> Outcome {
+    pub(crate) fn step(&mut self) -> Outcome {
         let (now, mut packet) = (Instant::now(), [0; 1500]);
         let len = self.socket.recv(&mut packet).unwrap_or(0);
         if let Some(message) = packet[..len].strip_prefix(LABEL) {
