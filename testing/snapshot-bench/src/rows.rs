@@ -8,6 +8,7 @@ mod load;
 mod missing;
 mod open;
 mod record;
+mod rejoin;
 mod replay;
 mod survival;
 
@@ -45,6 +46,8 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "replay-alive", needs: Needs::Serf, run: replay::alive },
     Row { name: "replay-growth", needs: Needs::Serf, run: replay::growth },
     Row { name: "replay-memory", needs: Needs::Serf, run: replay::memory },
+    Row { name: "rejoiner-memory", needs: Needs::Serf, run: rejoin::memory },
+    Row { name: "partitions", needs: Needs::Nothing, run: rejoin::partitions },
     Row { name: "inspect", needs: Needs::Serf, run: file::inspect },
     Row { name: "open", needs: Needs::Serf, run: open::open },
     Row { name: "record", needs: Needs::Serf, run: record::burst },

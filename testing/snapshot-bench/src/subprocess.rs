@@ -72,6 +72,7 @@ pub(crate) fn handle(arguments: &[&str]) -> Outcome {
         ["parse", file] => parse(file),
         ["replay", file, times] => replay(file, times.parse()?),
         ["open", log] => open(log),
+        ["rejoiner", log] => rejoiner(log),
         ["rewrite", log, plain] => rewrite(log, plain),
         ["record", events, log, at_a_time] => record::burst(events, log, at_a_time.parse()?),
         ["joins", events, log] => record::joins(events, log),
@@ -130,6 +131,14 @@ fn open(log: &str) -> Outcome {
     let start = Instant::now();
     let (snapshotter, recovery) = Options::new().open(log)?;
     println!("seconds {:.9}\nnodes {}", start.elapsed().as_secs_f64(), recovery.alive);
+    Ok(snapshotter.close().wait(TIME_LIMIT)?)
+}
+
+/// Opens a snapshot and begins its first contact, like an agent that has not met its cluster yet.
+fn rejoiner(log: &str) -> Outcome {
+    let (snapshotter, _) = Options::new().open(log)?;
+    let _contact = snapshotter.rejoin().poll_contact().ok_or("no node is missing")?;
+    println!("peak_bytes {}", peak_bytes()?);
     Ok(snapshotter.close().wait(TIME_LIMIT)?)
 }
 

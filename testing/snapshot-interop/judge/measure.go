@@ -25,6 +25,7 @@ const writeBuffer = 4096
 // measure prints measurements as lines of a name and a number. Each process makes one measurement:
 //
 //	judge measure replay FILE TIMES    mean time to open and read FILE, and the peak memory of the process
+//	judge measure rejoin FILE          the peak memory of a process that opens FILE and lists its nodes, as an agent does
 //	judge measure burst EVENTS FILE    records the lines of EVENTS as events without a pause, and counts those in FILE
 //	judge measure joins EVENTS FILE    records the joins of EVENTS, 1,000 in each event, until all are synced
 //	judge measure paced MS FILE        records a join each MS milliseconds until its input ends; the name has the time
@@ -36,6 +37,8 @@ func measure(arguments []string) error {
 			return err
 		}
 		return measureReplay(arguments[1], times)
+	case len(arguments) == 2 && arguments[0] == "rejoin":
+		return measureRejoin(arguments[1])
 	case len(arguments) == 3 && arguments[0] == "burst":
 		return measureBurst(arguments[1], arguments[2])
 	case len(arguments) == 3 && arguments[0] == "joins":
@@ -47,7 +50,7 @@ func measure(arguments []string) error {
 		}
 		return recordPaced(time.Duration(pause)*time.Millisecond, arguments[2])
 	}
-	return errors.New("usage: judge measure replay FILE TIMES, or judge measure burst|joins EVENTS FILE, or judge measure paced MS FILE")
+	return errors.New("usage: judge measure replay FILE TIMES, or judge measure rejoin FILE, or judge measure burst|joins EVENTS FILE, or judge measure paced MS FILE")
 }
 
 func measureReplay(path string, times int) error {
@@ -67,6 +70,20 @@ func measureReplay(path string, times int) error {
 		return err
 	}
 	fmt.Printf("seconds %.9f\npeak_bytes %d\n", took.Seconds()/float64(times), peak)
+	return nil
+}
+
+func measureRejoin(path string) error {
+	_, snapshotter, err := open(path, make(chan struct{}))
+	if err != nil {
+		return err
+	}
+	nodes := snapshotter.AliveNodes()
+	peak, err := peakBytes()
+	if err != nil {
+		return err
+	}
+	fmt.Printf("nodes %d\npeak_bytes %d\n", len(nodes), peak)
 	return nil
 }
 
