@@ -54,12 +54,12 @@ impl Healing {
 
 impl fmt::Display for Healing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ([ours, serf], count) = (self.means(), self.0.len());
+        let ([ours, theirs], count) = (self.means(), self.0.len());
         let [median, most] = [50, 90].map(|percent| self.percentile(percent));
         let [[slow, serf_slow], [split, serf_split]] = [3600, LIMIT].map(|it| self.slower_than(it));
         writeln!(f, "{count} histories: median {median} s, 90 % within {most} s")?;
         writeln!(f, "  an hour or more: {slow}, Serf {serf_slow}")?;
         writeln!(f, "  a day or more: {split}, Serf {serf_split}")?;
-        write!(f, "  mean of those that Serf heals: {ours:.0} s, Serf {serf:.0} s")
+        write!(f, "  mean of those that Serf heals: {ours:.0} s, Serf {theirs:.0} s")
     }
 }

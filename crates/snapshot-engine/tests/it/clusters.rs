@@ -50,6 +50,7 @@ struct Group(u8);
 
 /// What all agents of a history have in common.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
 struct Settings {
     agents: usize,
     /// The number of agents that are seeds, from the first one.

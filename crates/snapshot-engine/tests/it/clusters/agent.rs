@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use snapshot_engine::{Attempt, Event, Identity, Instant, Member, Next, Rejoin, UnixMillis};
+use snapshot_engine::{Attempt, Event, Identity, Instant, Next, Rejoin, UnixMillis};
 
 use super::promises::Promises;
 use super::{DAY, Node, Place, Settings};
@@ -33,6 +33,13 @@ pub(super) struct Agent {
 pub(super) struct Remains {
     file: Option<Vec<u8>>,
     promises: Promises,
+}
+
+#[derive(Clone, Copy)]
+enum Change {
+    Join,
+    Failed,
+    Reap,
 }
 
 impl Agent {
@@ -69,7 +76,7 @@ impl Agent {
         let mut agent =
             Self { driver, rejoin, started: now, members, contacts, failed, settings, promises };
         if settings.reports_own_join {
-            agent.record(own, place, |it| Event::MemberJoin(it));
+            agent.record(own, place, Change::Join);
         }
         agent
     }
@@ -94,7 +101,7 @@ impl Agent {
         }
         while let Some(&(_, node)) = self.failed.front().filter(|it| it.0 + DAY <= now) {
             self.failed.pop_front();
-            self.record(node, node, |it| Event::MemberReap(it));
+            self.record(node, node, Change::Reap);
         }
     }
 
@@ -123,7 +130,7 @@ impl Agent {
 
     /// Handles the join of another node.
     pub(super) fn join(&mut self, node: Node, place: Place) {
-        self.record(node, place, |it| Event::MemberJoin(it));
+        self.record(node, place, Change::Join);
         self.failed.retain(|it| it.1 != node);
         self.promises.join(node, place);
     }
@@ -131,7 +138,7 @@ impl Agent {
     /// Handles that a member has failed.
     pub(super) fn lose(&mut self, node: Node) {
         let (place, _) = self.members.remove(&node).unwrap();
-        self.record(node, place, |it| Event::MemberFailed(it));
+        self.record(node, place, Change::Failed);
         if self.settings.reaps {
             self.failed.push_back((self.started + self.driver.now.instant.0, node));
         }
@@ -142,9 +149,14 @@ impl Agent {
         &self.promises
     }
 
-    fn record(&mut self, node: Node, place: Place, event: fn(Member<'_>) -> Event<'_>) {
+    fn record(&mut self, node: Node, place: Place, change: Change) {
         let (name, addr) = (name(node), address(place));
-        let event = event(member(&name, &addr));
+        let member = member(&name, &addr);
+        let event = match change {
+            Change::Join => Event::MemberJoin(member),
+            Change::Failed => Event::MemberFailed(member),
+            Change::Reap => Event::MemberReap(member),
+        };
         self.rejoin.handle_event(self.driver.now.instant, &event);
         self.driver.record(event);
     }

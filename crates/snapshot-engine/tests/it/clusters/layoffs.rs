@@ -25,10 +25,14 @@ fn history(seed: u64) -> (Settings, Vec<Step>) {
     (settings, steps)
 }
 
+/// Only the draw finds the other rack, so no single history has a short bound.
 #[test]
-fn racks_reunite_within_20_minutes_however_many_nodes_fail_during_the_partition() {
-    for seed in 0..test_support::rounds(60) {
+fn nine_of_ten_clusters_reunite_within_20_minutes_although_many_nodes_fail_in_the_partition() {
+    let time = |seed| {
         let (settings, steps) = history(seed);
-        assert!(network_after(settings, &steps).reunite(20 * MINUTE).is_some(), "seed {seed}");
-    }
+        network_after(settings, &steps).reunite(3 * HOUR).unwrap_or_else(|| panic!("seed {seed}"))
+    };
+    let times: Vec<_> = (0..test_support::rounds(100)).map(time).collect();
+    let slow = times.iter().filter(|time| **time > 20 * MINUTE).count();
+    assert!(10 * slow <= times.len(), "{times:?}");
 }

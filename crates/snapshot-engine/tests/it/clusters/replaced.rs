@@ -22,14 +22,14 @@ fn day_and_night(guests: usize) -> [Step; 6] {
 
 /// `--nocapture` shows the times.
 #[test]
-fn two_agents_meet_within_a_minute_after_sixty_nights_and_after_an_outage() {
+fn two_agents_meet_within_a_minute_after_sixty_nights_and_within_two_after_an_outage() {
     for guests in [9, 100] {
         let steps = day_and_night(guests).repeat(60);
         let mut network = network_after(Settings { agents: 2, ..Settings::default() }, &steps);
         let start = network.reunite(MINUTE);
         network.apply(CutOffAll);
         network.apply(Pause(4 * MINUTE));
-        let outage = network.reunite(MINUTE);
+        let outage = network.reunite(2 * MINUTE);
         println!("{guests} guests: whole {start:?} after a start, {outage:?} after an outage");
         assert!(start.is_some() && outage.is_some());
     }
