@@ -11,36 +11,12 @@ use crate::Outcome;
 use crate::process::{cargo, output, root, run_in};
 use crate::workspace::{self, Crate, GUIDE};
 
-/// The commit of the last release, 0.7.0.
-const RELEASE: &str = "7c7b54bf872278eb2966ac428a05677f87307859";
+/// The commit of the last release, 0.8.0.
+const RELEASE: &str = "aeb5e42e938c98c5ebc3840f538b1f7228dbf155";
 
 /// The upgrade steps of the changelog that its programs need: a file, its old text and the new one.
-const UPGRADES: &[(&str, &str, &str)] = &[
-    (GUIDE, OWN_CLOCK, ""),
-    (GUIDE, CLOCK_SOURCE, ""),
-    (GUIDE, "clock.witness(recovery.clocks.clock);", SHARED_CLOCK),
-    (GUIDE, "    let source = Arc::clone(current);\n", ""),
-    (GUIDE, ".coordinate_source(move || *source.lock().unwrap())", ""),
-    (GUIDE, ALONE, ""),
-    (GUIDE, "let (rejoiner, run_again)", "let (_, run_again)"),
-    (FOCA, "Heard::Idle => self.rejoiner.alone(),", ""),
-    (EMBED, OWN_CLOCK, ""),
-    (EMBED, CLOCK_SOURCE, ""),
-    (EMBED, "clock.witness(recovery.clocks.clock);", SHARED_CLOCK),
-    (SNAPSHOTTER, OWN_CLOCK, ""),
-    (SNAPSHOTTER, CLOCK_SOURCE, ""),
-    (SNAPSHOTTER, "clock.witness(clocks.clock);", SHARED_CLOCK),
-];
+const UPGRADES: &[(&str, &str, &str)] = &[];
 
-const OWN_CLOCK: &str =
-    "let clock = Arc::new(LamportClock::default());\n    let source = Arc::clone(&clock);";
-const CLOCK_SOURCE: &str = ".clock_source(move || source.time())";
-const ALONE: &str = "rejoiner.alone();";
-const SHARED_CLOCK: &str = "let clock = log.member_clock();";
-
-const FOCA: &str = "crates/snapshot-io/examples/foca.rs";
-const EMBED: &str = "crates/snapshot-io/examples/embed.rs";
-const SNAPSHOTTER: &str = "crates/snapshot-io/examples/snapshotter.rs";
 const QUICKSTART: &str = "examples/quickstart/src/main.rs";
 const EXAMPLES: &str = "crates/snapshot-io/examples/";
 
@@ -51,6 +27,7 @@ rand = { version = "0.10", default-features = false, features = ["std_rng"] }
 serde = { version = "1", features = ["derive"] }
 tempfile = "3"
 tokio = { version = "1", features = ["macros", "rt", "sync", "time"] }
+tracing-subscriber = { version = "0.3", default-features = false, features = ["fmt"] }
 "#;
 
 /// Builds the examples and the Rust blocks of the READMEs and the guide. Runs the READMEs' blocks and the guide's agent.
