@@ -33,7 +33,7 @@ pub enum Record<'a> {
         /// Its address.
         addr: Addr<'a>,
     },
-    /// `not-alive: NAME`: the node left, failed or was reaped.
+    /// `not-alive: NAME`: the node left or failed, or a failed node was dropped.
     NotAlive {
         /// The node.
         name: Name<'a>,
