@@ -48,7 +48,6 @@ mod policy;
 mod progress;
 mod rejoin;
 mod replay;
-mod sampler;
 #[cfg(feature = "serde")]
 mod serialization;
 mod state;
@@ -65,7 +64,6 @@ pub use policy::{Durability, Policy};
 pub use progress::{Dropped, Position, Progress, Stats};
 pub use rejoin::{Attempt, Membership, Next, Rejoin};
 pub use replay::{FoundIdentity, MAX_FINDINGS, Mode, Replay, Report, Verdict};
-pub use sampler::{Sample, Sampler};
 /// For the rest of the line format, such as writing seals.
 pub use snapshot_format as format;
 pub use snapshot_format::{

@@ -31,7 +31,6 @@ mod ports;
 mod rejoin;
 mod replay;
 mod rewrite;
-mod sampler;
 mod sealed_clocks;
 mod seen;
 mod size;

@@ -3,12 +3,16 @@
 //! The host shares both with the snapshot, so reading them calls no code of the host.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use snapshot_engine::{
-    Coordinate, Engine, Event, Instant, LamportTime, Now, Position, Sample, Sampler,
-};
+use snapshot_engine::{Coordinate, Engine, Event, Instant, LamportTime, Now, Position};
 
 use crate::LamportClock;
+
+/// How often the member clock is read without an event, as in Serf. It advances with every message received.
+const CLOCK_INTERVAL: Duration = Duration::from_millis(500);
+/// How often the coordinate is recorded, as in Serf. It changes slowly.
+const COORDINATE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The present values of the host, and how far they are recorded.
 #[derive(Debug)]
@@ -21,7 +25,14 @@ pub(crate) struct Samples {
     /// The newest coordinate, until it is recorded.
     pub(crate) coordinate: Option<Coordinate>,
     /// `None` until the host uses one of the values, so that the writer of other hosts sleeps on.
-    timers: Option<Sampler>,
+    timers: Option<Timers>,
+}
+
+/// When each value is due.
+#[derive(Clone, Copy, Debug)]
+struct Timers {
+    clock: Instant,
+    coordinate: Instant,
 }
 
 impl Samples {
@@ -34,7 +45,10 @@ impl Samples {
     /// Starts the timers, and returns whether that is new.
     pub(crate) fn start_timers(&mut self, now: Instant) -> bool {
         let is_new = self.timers.is_none();
-        self.timers.get_or_insert_with(|| Sampler::new(true, true, now));
+        self.timers.get_or_insert(Timers {
+            clock: now + CLOCK_INTERVAL,
+            coordinate: now + COORDINATE_INTERVAL,
+        });
         is_new
     }
 
@@ -76,23 +90,22 @@ impl Samples {
     /// Records the clock, so that it shares the next write, and the coordinate if it is due.
     pub(crate) fn record_due(&mut self, engine: &mut Engine, now: Now) {
         self.record_clock(engine, now);
-        while let Some(due) = self.timers.as_mut().and_then(|timers| timers.poll(now.instant)) {
-            if due == Sample::Coordinate {
-                self.record_all(engine, now);
-            }
+        let Some(timers) = &mut self.timers else { return };
+        timers.clock = now.instant + CLOCK_INTERVAL;
+        if timers.coordinate <= now.instant {
+            timers.coordinate = now.instant + COORDINATE_INTERVAL;
+            self.record_all(engine, now);
         }
     }
 
     /// Returns when to call [`record_due`](Self::record_due) at the latest.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        self.timers.as_ref()?.poll_timeout()
+        self.timers.map(|timers| timers.clock.min(timers.coordinate))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use snapshot_engine::{LogStart, Policy, State};
 
     use super::*;
@@ -111,6 +124,7 @@ mod tests {
             samples.record_due(&mut engine, now);
             let stored = engine.state().coordinate().map_or(0.0, |it| it.height());
             assert_eq!(Duration::from_secs_f64(stored).as_secs(), second / 60 * 60);
+            assert_eq!(samples.poll_timeout(), Some(now.instant + Duration::from_millis(500)));
         }
     }
 }
