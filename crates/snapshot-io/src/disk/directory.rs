@@ -29,7 +29,7 @@ pub(super) struct Directory {
 struct Shared {
     /// `None` once the snapshot is closed.
     lock: Option<Lock>,
-    /// Whether replacing the other file has failed since the writer's last rename.
+    /// Whether a sync of the directory for the other file has failed since the writer's last rename.
     has_failed: bool,
 }
 
@@ -90,7 +90,7 @@ impl Directory {
     pub(super) fn sync(&self, storage: &dyn Storage, path: &Path) -> io::Result<()> {
         let shared = self.shared.lock();
         if shared.has_failed {
-            return Err(io::Error::other("another file in the directory could not be replaced"));
+            return Err(io::Error::other("a sync of the directory has failed for another file"));
         }
         storage.sync_dir(parent(path))
     }
@@ -152,8 +152,11 @@ impl Turn<'_> {
     pub(crate) fn replace(&mut self, bytes: Vec<u8>) -> io::Result<()> {
         let Companion { storage, path, snapshot, mode, .. } = self.file;
         let disk = Disk::new(Arc::clone(storage), path.clone(), *mode, None, None);
-        let replaced = disk.like(snapshot.clone()).replace(iter::once(Ok(bytes)));
-        self.shared.has_failed |= replaced.is_err();
+        let mut disk = disk.like(snapshot.clone());
+        let replaced = disk.replace_by(|disk| disk.write_next(iter::once(Ok(bytes))));
+        // After the rename, only the sync of the directory can fail. No earlier failure concerns the writer.
+        let is_renamed = disk.log.is_some();
+        self.shared.has_failed |= replaced.is_err() && is_renamed;
         replaced.map(drop)
     }
 }

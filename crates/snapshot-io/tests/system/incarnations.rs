@@ -336,3 +336,16 @@ fn a_dangling_link_is_no_missing_file() {
     let message = refusal(&open_on(&disk)).to_string();
     assert!(message.contains("cannot read") && message.contains("symbolic link"), "{message}");
 }
+
+/// The request races with the first sync of the writer, so the test has many starts.
+#[test]
+fn a_request_that_fails_before_its_rename_leaves_the_log_good() {
+    for _ in 0..100 {
+        let disk = SimStorage::new();
+        drop(open_on(&disk));
+        crate::common::fail_next(&disk, Call::Create, Fault::error(errno::ENOSPC).lasting());
+        let log = open_on(&disk);
+        log.next_incarnation().wait(DEADLINE).unwrap_err();
+        log.durable(log.record(crate::common::join("a"))).wait(DEADLINE).unwrap();
+    }
+}

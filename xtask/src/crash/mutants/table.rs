@@ -134,7 +134,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "failed-directory-sync-not-shared",
         about: "The log trusts its rename although the failed sync for an incarnation may have lost it.",
         test: "-p snapshot-io --test it explorer::incarnations::",
-        old: "self.shared.has_failed |= replaced.is_err();",
+        old: "self.shared.has_failed |= replaced.is_err() && is_renamed;",
         new: "self.shared.has_failed = false;",
     },
     Mutant {
