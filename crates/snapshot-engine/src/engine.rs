@@ -251,10 +251,11 @@ impl Engine {
         self.recorder.progress.accepted
     }
 
-    /// Handles that the disk has refused to open the log for writing. Call it before the first effect is polled.
+    /// Handles that the disk has refused to create the log, or to open it for writing. Call it before the first effect is polled.
     ///
     /// The log is stale with [`Cause::NotWritable`] until a rewrite succeeds.
     pub fn handle_unwritable(&mut self) {
+        self.recorder.health.stale.take_if(|cause| *cause == Cause::Missing);
         self.recorder.go_stale(Cause::NotWritable);
     }
 

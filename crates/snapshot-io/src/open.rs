@@ -80,9 +80,7 @@ fn read_locked(
     let has_leftover = has_leftover(storage, &path)?;
     let Some((contents, is_foreign)) = read_or_adopt(options, &path, &mut recovery)? else {
         let disk = Disk::new(Arc::clone(storage), path, options.file_mode, None, lock.take());
-        let engine =
-            Engine::new(policy.clone(), State::new(policy, time::seed()), LogStart::Missing);
-        return Ok(Found::Nothing(Opened { engine: Box::new(engine), disk, recovery }));
+        return Ok(Found::Nothing(Opened { engine: empty_engine(policy), disk, recovery }));
     };
     let Contents { mut state, report, last_seal, has_unknown_text } = contents;
     let mut start = LogStart::from(&report);
@@ -277,7 +275,8 @@ fn read(options: &Options, path: &Path) -> Result<Option<(Contents, bool)>, Open
     }
 }
 
-/// Creates the file by carrying out the first rewrite of the engine. Calls `discard_lock` if that fails.
+/// Creates the file by carrying out the first rewrite of the engine. If the disk is full, the writer does that later. Calls
+/// `discard_lock` after any other failure.
 fn create(
     mut opened: Opened,
     wall: UnixMillis,
@@ -293,17 +292,22 @@ fn create(
             error = error.or(failure);
         }
     }
-    match error {
-        Some(error) => {
-            // Its name may never become durable, and no later sync of the directory could be trusted.
-            opened.disk.take_back();
-            if opened.disk.is_locked() {
-                discard_lock();
-            }
-            Err(failed("create", &opened.recovery.path)(error))
-        }
-        None => Ok(opened),
+    let Some(error) = error else { return Ok(opened) };
+    // Its name may never become durable, and no later sync of the directory could be trusted.
+    opened.disk.take_back();
+    if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+        opened.engine = empty_engine(opened.engine.policy());
+        opened.engine.handle_unwritable();
+        return Ok(opened);
     }
+    if opened.disk.is_locked() {
+        discard_lock();
+    }
+    Err(failed("create", &opened.recovery.path)(error))
+}
+
+fn empty_engine(policy: &Policy) -> Box<Engine> {
+    Box::new(Engine::new(policy.clone(), State::new(policy, time::seed()), LogStart::Missing))
 }
 
 /// Keeps the file under another name, and removes the oldest file if too many are kept.

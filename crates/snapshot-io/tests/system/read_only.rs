@@ -243,3 +243,23 @@ fn a_path_that_may_be_wrong_is_still_an_error() {
     check(errno::EROFS, "/missing/snapshot", ErrorKind::NotFound);
     check(errno::EACCES, PATH, ErrorKind::PermissionDenied);
 }
+
+#[test]
+fn a_first_start_on_a_full_disk_records_in_memory_until_there_is_space() {
+    use snapshot_io::sim::{Call, Fault};
+    for call in [Call::Create, Call::Write, Call::Sync, Call::Rename, Call::SyncDir] {
+        let disk = SimStorage::new();
+        crate::common::fail_next(&disk, call, Fault::error(errno::ENOSPC).lasting());
+        let (log, _) = Options::new().storage(disk.clone()).open(PATH).unwrap();
+        assert!(log.health().stale.is_some(), "{call:?}");
+        let position = log.record(join("a"));
+        log.durable(position).wait(DEADLINE).unwrap_err();
+        let second = Options::new().storage(disk.clone()).open(PATH);
+        assert!(matches!(second, Err(OpenError::Locked { .. })), "{call:?}");
+        disk.clear_faults();
+        test_support::wait_until("the file is written", || {
+            log.durable(position).wait(DEADLINE).is_ok()
+        });
+        assert_eq!(alive(&read(&disk.crash_image(1).storage.contents(PATH).unwrap())), ["a"]);
+    }
+}
