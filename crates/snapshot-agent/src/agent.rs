@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use snapshot_io::{Identity, Member, Recovery};
+use snapshot_io::{Identity, KeptFor, Member, Recovery};
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, OnceCell};
 use tokio::task::JoinHandle;
@@ -125,7 +125,7 @@ fn unsent_events(config: &Config, recovery: &Recovery) -> Outcome<EarlyFile> {
     let date = SystemTime::now();
     let Some(given) = &config.snapshot else { return Ok(EarlyFile::in_memory(date)) };
     let mut file = EarlyFile::open(given, &recovery.path, date)?;
-    if snapshot::is_set_aside(recovery) {
+    if recovery.kept_for == Some(KeptFor::ForeignCluster) {
         file.discard("the snapshot belonged to another cluster");
     }
     Ok(file)

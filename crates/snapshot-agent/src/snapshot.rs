@@ -52,14 +52,6 @@ pub(crate) fn open(
     Ok((log, recovery))
 }
 
-/// Returns whether the file belonged to another cluster and was set aside. A file with a comment or in a newer format
-/// is kept aside, too, but under another name.
-pub(crate) fn is_set_aside(recovery: &Recovery) -> bool {
-    let own = recovery.path.as_os_str().as_encoded_bytes();
-    let kept = recovery.kept_aside.as_ref().map(|kept| kept.as_os_str().as_encoded_bytes());
-    kept.and_then(|kept| kept.strip_prefix(own)).is_some_and(|end| end.starts_with(b".foreign"))
-}
-
 /// Creates a directory and its parents if they are missing, so that they survive a power failure.
 fn create(directory: &Path) -> io::Result<()> {
     // The empty path is the current directory.

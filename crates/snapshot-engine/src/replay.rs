@@ -219,7 +219,9 @@ impl Replay {
             self.end_of_run(line, trust, finding.as_mut());
         }
         if let Some(finding) = &finding {
-            self.report.blank += u64::from(is_blank);
+            let is_renamed =
+                matches!(finding.kind, FindingKind::OtherNode | FindingKind::ForeignCluster);
+            self.report.harmless += u64::from(is_blank || is_renamed);
             self.report.findings_total += 1;
             if self.report.findings.len() < MAX_FINDINGS {
                 self.report.findings.push(finding.clone());

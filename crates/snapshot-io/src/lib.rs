@@ -98,7 +98,7 @@ pub use disk::{NotReplaced, replace_file};
 pub use error::{NotDurable, OpenError};
 pub use incarnation::{IncarnationError, NextIncarnation};
 pub use open::options::{OnForeignCluster, Options};
-pub use open::recovery::Recovery;
+pub use open::recovery::{KeptFor, Recovery};
 pub use open::size_limit::{SizeLimit, TooLarge};
 pub use rejoin::candidate::OwnedCandidate;
 pub use rejoin::{Contact, Rejoiner};

@@ -14,7 +14,7 @@ use crate::open::contents::Contents;
 use crate::open::options::{OnForeignCluster, Options};
 use crate::open::orphan::{Orphan, is_finished_rewrite};
 use crate::storage::{Access, Storage, StorageFile};
-use crate::{OpenError, Recovery, TooLarge, time};
+use crate::{KeptFor, OpenError, Recovery, TooLarge, time};
 
 pub(crate) mod aside;
 mod contents;
@@ -91,15 +91,18 @@ fn read_locked(
         start = other;
         if options.on_foreign_cluster == OnForeignCluster::SetAside {
             recovery.kept_aside = Some(keep_one_more(options, &path, ".foreign")?);
+            recovery.kept_for = Some(KeptFor::ForeignCluster);
             (state, identity) = (State::new(policy, time::seed()), policy.identity.clone());
         }
     } else if report.identity.format.is_some_and(|format| format > snapshot_format::FORMAT) {
         recovery.kept_aside = Some(keep_one_more(options, &path, ".newer")?);
+        recovery.kept_for = Some(KeptFor::NewerFormat);
     }
     let mut lacks_copy = false;
     if has_unknown_text && recovery.kept_aside.is_none() {
         let kept = KeptFiles::find(storage, &path, UNKNOWN_TEXT)?;
-        recovery.kept_aside = Some(kept.next_name());
+        (recovery.kept_aside, recovery.kept_for) =
+            (Some(kept.next_name()), Some(KeptFor::UnknownText));
         // The agent needs its peers even on a full disk. Each rewrite tries again first, and reports the error.
         lacks_copy = kept.add(options.file_mode).is_err();
     }

@@ -59,8 +59,9 @@ pub struct Report {
     pub(crate) damaged_seals: u64,
     pub(crate) unrecognized: u64,
     pub(crate) recognized: u64,
-    /// The number of findings that are blank lines. Serf warns of them, but nothing is lost.
-    pub(crate) blank: u64,
+    /// The number of findings that are no damage: blank lines, of which Serf warns, and the name of another owner or cluster.
+    #[cfg_attr(feature = "serde", serde(rename = "blank"))]
+    pub(crate) harmless: u64,
 }
 
 /// The owner that a file names.
@@ -85,7 +86,7 @@ pub struct FoundIdentity {
 #[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 #[expect(clippy::exhaustive_enums, reason = "the contract of the command line has these three")]
 pub enum Verdict {
-    /// Nothing is wrong. If the file has seals, they cover all of it.
+    /// The file is intact, although it may name another owner or cluster. If it has seals, they cover all of it.
     Clean,
     /// Only the end is incomplete, as in a live file or after a crash.
     Torn,
@@ -116,7 +117,7 @@ impl Report {
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         let claims_seals = self.seals > 0 || self.has_format_line;
-        if self.findings_total > self.blank || self.ends_in_zeros {
+        if self.findings_total > self.harmless || self.ends_in_zeros {
             Verdict::Damaged
         } else if self.torn.is_some() || (claims_seals && !self.is_wholly_sealed()) {
             Verdict::Torn
@@ -128,7 +129,8 @@ impl Report {
     /// Returns whether the file has other damage than clocks that are too high.
     #[must_use]
     pub const fn has_damage_besides_poison(&self) -> bool {
-        self.findings_total > self.blank.saturating_add(self.poisoned_lines) || self.ends_in_zeros
+        self.findings_total > self.harmless.saturating_add(self.poisoned_lines)
+            || self.ends_in_zeros
     }
 
     /// Counts a clock that is too high.

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use snapshot_engine::{Clocks, Coordinate, Report};
+use snapshot_engine::FindingKind::{ForeignCluster, OtherNode};
+use snapshot_engine::{Clocks, Coordinate, FoundIdentity, Report};
 use snapshot_format::formatting::{Escaped, pad_with};
 
 /// What was found when a snapshot was opened. The library logs it if anything is unusual.
@@ -24,8 +25,7 @@ pub struct Recovery {
     pub coordinate: Option<Coordinate>,
     /// Number of nodes that were alive.
     pub alive: usize,
-    /// The path at which the file is kept as it was: `NAME.foreign` if it belongs to another cluster, `NAME.newer` if it
-    /// has a newer format, and `NAME.kept` if it has comments or invalid lines, which the rewrite drops.
+    /// The path at which the file is kept as it was. [`kept_for`](Self::kept_for) has the reason.
     ///
     /// If the disk refuses `NAME.kept`, the snapshot opens all the same, and is not changed until that file exists.
     ///
@@ -38,6 +38,22 @@ pub struct Recovery {
     /// The path of `NAME.compact`, if there was no snapshot and that file is not a complete compaction of Serf, as after
     /// a power cut. The snapshot has started without nodes and clocks, and that file is unchanged.
     pub ignored_orphan: Option<PathBuf>,
+    /// Why the file is [kept](Self::kept_aside), if it is.
+    pub kept_for: Option<KeptFor>,
+}
+
+/// Why `open` keeps a file under another name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum KeptFor {
+    /// It belongs to another cluster, and is kept as `NAME.foreign`. The snapshot has started without its nodes and clocks.
+    ForeignCluster,
+    /// It has a newer format, and is kept as `NAME.newer`.
+    NewerFormat,
+    /// It has comments or invalid lines, which the rewrite drops, and is kept as `NAME.kept`.
+    UnknownText,
 }
 
 /// Shows one line with the verdict, the state, and all that was unusual. It leaves out the path and the single findings.
@@ -51,6 +67,16 @@ impl fmt::Display for Recovery {
             write!(f, "event clock {event_clock}, query clock {query_clock}")?;
             if report.findings_total > 0 {
                 write!(f, "; findings: {}", report.findings_total)?;
+            }
+            let FoundIdentity { cluster, node, .. } = &report.identity;
+            for (kind, what, old) in
+                [(OtherNode, "owner", node), (ForeignCluster, "cluster", cluster)]
+            {
+                if let Some(old) =
+                    old.as_ref().filter(|_| report.findings.iter().any(|it| it.kind == kind))
+                {
+                    write!(f, "; the {what} has changed, and was `{}`", Escaped(old))?;
+                }
             }
             if report.failed_dropped > 0 {
                 write!(f, "; failed nodes dropped for max_failed: {}", report.failed_dropped)?;

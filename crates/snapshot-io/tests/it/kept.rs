@@ -29,6 +29,10 @@ fn survives(file: &[u8]) -> bool {
         Ok((mut log, recovery)) => {
             log.run();
             assert!(log.health().is_good());
+            assert_eq!(
+                recovery.kept_for,
+                recovery.kept_aside.as_ref().map(|_| snapshot_io::KeptFor::UnknownText)
+            );
             recovery.kept_aside
         }
         Err(OpenError::NotASnapshot { .. }) => None,

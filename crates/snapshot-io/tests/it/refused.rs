@@ -53,6 +53,7 @@ fn a_file_that_cannot_be_created_gets_no_lock_file() {
 fn open_newer(disk: &SimStorage, node: usize) -> String {
     disk.plant("/snapshot", newer(node));
     let (_, recovery) = Options::new().storage(disk.clone()).open("/snapshot").unwrap();
+    assert_eq!(recovery.kept_for, Some(snapshot_io::KeptFor::NewerFormat));
     let aside = recovery.kept_aside.unwrap();
     assert_eq!(disk.contents(&aside).unwrap(), newer(node));
     aside.to_str().unwrap().to_owned()

@@ -250,3 +250,23 @@ fn the_log_has_each_isolation_in_few_lines_and_its_end() {
         }
     });
 }
+
+#[test]
+fn the_intact_file_of_a_renamed_node_or_cluster_is_not_called_damaged() {
+    with_logger("the_intact_file_of_a_renamed_node_or_cluster_is_not_called_damaged", |disk| {
+        let open = |node: &str, cluster: &str| {
+            let identity = Identity::of_node(node).unwrap().in_cluster(cluster).unwrap();
+            let options = Options::new().identity(identity).storage(disk.clone());
+            options.on_foreign_cluster(OnForeignCluster::Adopt).open(PATH).unwrap().0
+        };
+        drop(open("a-1", "blue"));
+        for (cluster, change) in [
+            ("blue", "owner has changed, and was `a-1`"),
+            ("red", "cluster has changed, and was `blue`"),
+        ] {
+            drop(open("a-2", cluster));
+            let line = &next_lines(2)[0];
+            assert!(line.starts_with("WARN clean; ") && line.ends_with(change), "{line}");
+        }
+    });
+}

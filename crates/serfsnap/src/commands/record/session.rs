@@ -299,7 +299,7 @@ fn report_recovery(path: &Path, recovery: &Recovery) {
         let name = aside.file_name().filter(|_| !given.is_symlink());
         let aside = name.map_or_else(|| aside.clone(), |name| given.with_file_name(name));
         let aside = shown_path(&aside);
-        let is_newer = recovery.report.identity.format > Some(snapshot_format::FORMAT);
+        let is_newer = recovery.kept_for == Some(snapshot_io::KeptFor::NewerFormat);
         let why =
             if is_newer { "has a newer format" } else { "has lines that are not valid records" };
         print_error(&format_args!("{path}: the existing file {why}, and is kept as {aside}"));
