@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 // Not the types of the model checker: this thread shares no lock with the snapshot but that of the queue.
 use parking_lot::{Condvar, Mutex};
 use snapshot_engine::{Dropped, Health};
+use tracing::dispatcher::{self, Dispatch};
+use tracing::subscriber::NoSubscriber;
 
 use super::callbacks::Callbacks;
 use super::reporter::{Listeners, Reporter};
@@ -44,6 +46,8 @@ pub(crate) struct Delivery {
     is_idle: Condvar,
     reporter: Mutex<Reporter>,
     callbacks: Arc<Callbacks>,
+    /// The subscriber of the thread that has opened the snapshot. Without one, a global one may still be set later.
+    subscriber: Option<Dispatch>,
 }
 
 #[derive(Debug, Default)]
@@ -57,8 +61,10 @@ impl ReportQueue {
     /// Starts with the health at opening, which the host can read itself.
     pub(crate) fn new(path: PathBuf, health: Health, callbacks: Arc<Callbacks>) -> Self {
         let reporter = Mutex::new(Reporter::new(path, health));
-        let delivery =
-            Delivery { queue: Mutex::default(), is_idle: Condvar::new(), reporter, callbacks };
+        let subscriber =
+            dispatcher::get_default(|it| (!it.is::<NoSubscriber>()).then(|| it.clone()));
+        let (queue, is_idle) = (Mutex::default(), Condvar::new());
+        let delivery = Delivery { queue, is_idle, reporter, callbacks, subscriber };
         Self {
             last: (health, None),
             losses: HashMap::new(),
@@ -118,6 +124,7 @@ impl Delivery {
     }
 
     fn run(&self) {
+        let _subscriber = self.subscriber.as_ref().map(dispatcher::set_default);
         while let Some(report) = self.next() {
             self.reporter.lock().report(&report, &self.callbacks);
         }

@@ -270,3 +270,27 @@ fn the_intact_file_of_a_renamed_node_or_cluster_is_not_called_damaged() {
         }
     });
 }
+
+#[test]
+fn the_subscriber_of_the_call_of_open_gets_the_lines_or_else_a_later_global_one() {
+    const TEST: &str =
+        "logging::the_subscriber_of_the_call_of_open_gets_the_lines_or_else_a_later_global_one";
+    if child::given().is_none() {
+        return child::run(TEST, "");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let subscriber = |name: &str| {
+        let file = std::fs::File::create(dir.path().join(name)).unwrap();
+        tracing_subscriber::fmt().with_writer(file).finish()
+    };
+    let scoped =
+        tracing::subscriber::with_default(subscriber("scoped"), || open(&SimStorage::new()));
+    let unscoped = open(&SimStorage::new());
+    tracing::subscriber::set_global_default(subscriber("global")).unwrap();
+    for (log, name) in [(scoped, "scoped"), (unscoped, "global")] {
+        log.record_alive(name, "no address").unwrap_err();
+        let text = || std::fs::read_to_string(dir.path().join(name)).unwrap();
+        wait_until("the line", || text().contains(&format!("an event about `{name}`")));
+        assert_eq!(text().lines().count(), 1);
+    }
+}
