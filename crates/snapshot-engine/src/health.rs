@@ -60,7 +60,8 @@ pub enum Warning {
     NoSpace = 8,
     /// The last rewrite failed and will be retried.
     RewriteFailed = 16,
-    /// A function of the host has panicked since the start. Recording continues.
+    /// A function of the host has panicked. Recording continues, and the warning ends with the next sync, or after 30 s.
+    /// [`Stats::callback_panics`](crate::Stats::callback_panics) has the count.
     CallbackPanicked = 32,
     /// A call of the disk, or a waker of the host, has not returned for 30 s. Nothing is written meanwhile.
     Stalled = 64,

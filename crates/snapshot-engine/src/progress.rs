@@ -110,4 +110,6 @@ pub struct Stats {
     pub overflows: u64,
     /// How often another program was found to have changed the file.
     pub foreign_writes: u64,
+    /// How often a logger, a listener or a waker of the host has panicked. Only snapshot-io calls these.
+    pub callback_panics: u64,
 }

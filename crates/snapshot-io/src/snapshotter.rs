@@ -394,7 +394,9 @@ impl Snapshotter {
     /// Returns counters since the snapshot was opened.
     #[must_use]
     pub fn stats(&self) -> Stats {
-        self.0.shared.lock().engine.stats()
+        let mut stats = self.0.shared.lock().engine.stats();
+        stats.callback_panics = self.callbacks().panics();
+        stats
     }
 
     /// Returns the positions up to which events are accepted, written and durable.

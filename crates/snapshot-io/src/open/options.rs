@@ -201,7 +201,7 @@ impl Options {
     ///
     /// A function that holds a clone of the [`Snapshotter`] keeps it open, so only [`close`](Snapshotter::close) ends it.
     ///
-    /// If it panics, recording continues, and the health gets
+    /// If it panics, recording continues, and the health briefly has
     /// [`Warning::CallbackPanicked`](crate::Warning::CallbackPanicked). It is not called for a close, and for a disk that
     /// hangs only when an event is recorded. [`on_error`](Self::on_error) has the cause of a bad health.
     #[must_use]

@@ -1,24 +1,39 @@
 //! Calls of the host's code, whose panics must not end the recording.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
+use std::time::{Duration, Instant};
 
-use snapshot_engine::{Health, Warning};
+// Not the type of the model checker, whose tests have no panics.
+use parking_lot::Mutex;
+use snapshot_engine::{Effect, Health, LogFile, Outcome, Warning};
 
-/// Runs code of the host, and remembers whether it has panicked. No lock may be held during these calls.
+/// The longest time for which a panic shows in the health. An idle agent may not sync for days.
+const WARNING_TIME: Duration = Duration::from_secs(30);
+
+/// Runs code of the host, and counts its panics. No lock may be held during these calls.
 #[derive(Debug, Default)]
 pub(crate) struct Callbacks {
-    has_panicked: AtomicBool,
+    panics: AtomicU64,
+    /// The time of the last panic, unless a sync has succeeded since.
+    panicked_at: Mutex<Option<Instant>>,
 }
 
 impl Callbacks {
-    /// Calls code of the host. If it panics, the panic hook prints the message.
+    /// Calls code of the host. If it panics, the panic hook prints the message, and the health gets a warning.
     pub(crate) fn call(&self, code: impl FnOnce()) {
-        // The code has no access to our data, so a panic cannot leave them half changed.
-        if catch_unwind(AssertUnwindSafe(code)).is_err() {
-            self.has_panicked.store(true, Ordering::Relaxed);
+        if self.panics_in(code) {
+            *self.panicked_at.lock() = Some(Instant::now());
         }
+    }
+
+    /// Calls code of the host, and returns whether it has panicked. That is only counted.
+    pub(crate) fn panics_in(&self, code: impl FnOnce()) -> bool {
+        // The code has no access to our data, so a panic cannot leave them half changed.
+        let has_panicked = catch_unwind(AssertUnwindSafe(code)).is_err();
+        self.panics.fetch_add(has_panicked.into(), Ordering::Relaxed);
+        has_panicked
     }
 
     /// Wakes tasks of the host.
@@ -28,9 +43,34 @@ impl Callbacks {
         }
     }
 
-    /// Adds the warning of a panic, if there was one.
+    /// Ends the warning if this outcome has made records durable, which shows that the panic has not harmed the log.
+    pub(crate) fn handle_outcome(&self, effect: &Effect, outcome: Outcome) {
+        if matches!(effect, Effect::Sync(LogFile::Log) | Effect::SyncDir)
+            && outcome == Outcome::Done
+        {
+            *self.panicked_at.lock() = None;
+        }
+    }
+
+    /// Adds the warning of a recent panic, if there was one.
     pub(crate) fn add_to(&self, health: Health) -> Health {
-        let has_panicked = self.has_panicked.load(Ordering::Relaxed);
-        if has_panicked { health.with(Warning::CallbackPanicked) } else { health }
+        let is_recent = self.panicked_at.lock().is_some_and(|at| at.elapsed() < WARNING_TIME);
+        if is_recent { health.with(Warning::CallbackPanicked) } else { health }
+    }
+
+    pub(crate) fn panics(&self) -> u64 {
+        self.panics.load(Ordering::Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_warning_of_an_idle_host_ends_with_time() {
+        let callbacks = Callbacks::default();
+        *callbacks.panicked_at.lock() = Instant::now().checked_sub(WARNING_TIME);
+        assert!(callbacks.add_to(Health::default()).is_good());
     }
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fmt, io};
 
+use snapshot_engine::Warning::CallbackPanicked;
 use snapshot_engine::{Health, Warning};
 
 use super::callbacks::Callbacks;
@@ -50,16 +51,22 @@ impl Reporter {
         }
     }
 
-    /// Reports the health if it has changed. A panic in the report is a change, too, but only the first one.
+    /// Reports the health if it has changed. A panic in the report is a change, too.
     fn report_health(&mut self, health: Health, listeners: &Listeners, callbacks: &Callbacks) {
         loop {
             let health = callbacks.add_to(health);
-            if std::mem::replace(&mut self.reported, health) == health {
+            let before = std::mem::replace(&mut self.reported, health);
+            if before == health {
                 return;
             }
-            callbacks.call(|| log::health(&self.path, health));
-            if let Some(call) = &listeners.on_health {
-                callbacks.call(|| call(health));
+            // Otherwise a listener that always panics would renew the warning with each report of its end.
+            let is_about_panic = before.with(CallbackPanicked) == health.with(CallbackPanicked);
+            let call = |code: &dyn Fn()| {
+                if is_about_panic { _ = callbacks.panics_in(code) } else { callbacks.call(code) }
+            };
+            call(&|| log::health(&self.path, health));
+            if let Some(on_health) = &listeners.on_health {
+                call(&|| on_health(health));
             }
         }
     }

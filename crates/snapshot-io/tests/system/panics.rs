@@ -20,7 +20,7 @@ fn mistake() -> ! {
     std::panic::resume_unwind(Box::new("a mistake of the host"))
 }
 
-/// Checks that the panic is reported, and that a thousand nodes reach the file after it.
+/// Checks that the panic is reported, that a thousand nodes reach the file after it, and that the health recovers.
 fn check(log: Snapshotter, path: &Path) {
     test_support::wait_until("the warning", || {
         log.health().warnings().any(|warning| warning == Warning::CallbackPanicked)
@@ -29,7 +29,7 @@ fn check(log: Snapshotter, path: &Path) {
         log.record(join(&format!("node-{number}")));
     }
     log.compact().wait(DEADLINE).unwrap();
-    assert_eq!((log.health().stale, log.health().is_good()), (None, false));
+    assert!(log.health().is_good() && log.stats().callback_panics > 0, "{:?}", log.health());
     log.close().wait(DEADLINE).unwrap();
     assert_eq!(read_at(path).alive.len(), 1001);
 }
