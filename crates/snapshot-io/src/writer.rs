@@ -131,10 +131,12 @@ impl Writer {
     /// Carries out an effect and notifies the waiting threads. Returns the failure if the log is not good afterwards.
     fn carry_out(&self, disk: &mut Disk, effect: Effect) -> Option<NotDurable> {
         let (outcome, error) = disk.carry_out(&effect);
-        self.shared.callbacks.handle_outcome(&effect, outcome);
         let mut failure = failed_attempt(&effect, error);
         let (health, ended) = {
             let mut inner = self.shared.lock();
+            if self.shared.callbacks.end_warning(&effect, outcome) {
+                inner.reports.note_panic();
+            }
             inner.engine.handle_outcome(self.shared.now(), effect, outcome);
             if outcome == Outcome::Gone && inner.engine.loses_new_files() {
                 // Otherwise a wait or a close would never end.

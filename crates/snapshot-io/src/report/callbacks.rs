@@ -43,13 +43,10 @@ impl Callbacks {
         }
     }
 
-    /// Ends the warning if this outcome has made records durable, which shows that the panic has not harmed the log.
-    pub(crate) fn handle_outcome(&self, effect: &Effect, outcome: Outcome) {
-        if matches!(effect, Effect::Sync(LogFile::Log) | Effect::SyncDir)
-            && outcome == Outcome::Done
-        {
-            *self.panicked_at.lock() = None;
-        }
+    /// Ends the warning if this outcome has made records durable, and returns whether there was one.
+    pub(crate) fn end_warning(&self, effect: &Effect, outcome: Outcome) -> bool {
+        matches!((effect, outcome), (Effect::Sync(LogFile::Log) | Effect::SyncDir, Outcome::Done))
+            && self.panicked_at.lock().take().is_some()
     }
 
     /// Adds the warning of a recent panic, if there was one.

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 // Not the types of the model checker: this thread shares no lock with the snapshot but that of the queue.
 use parking_lot::{Condvar, Mutex};
-use snapshot_engine::{Dropped, Health};
+use snapshot_engine::{Dropped, Health, Warning};
 use tracing::dispatcher::{self, Dispatch};
 use tracing::subscriber::NoSubscriber;
 
@@ -87,6 +87,11 @@ impl ReportQueue {
             self.last = (health, message);
             self.delivery.push(Report::Health(health, failure.cloned(), self.listeners.clone()));
         }
+    }
+
+    /// Notes that the thread may have reported a panic by itself, so that the next health is a change.
+    pub(crate) const fn note_panic(&mut self) {
+        self.last.0 = self.last.0.with(Warning::CallbackPanicked);
     }
 
     /// Counts a lost event, and adds a report for the first one with its cause, the tenth, the hundredth, and so on. A

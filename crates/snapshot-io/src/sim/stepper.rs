@@ -92,7 +92,7 @@ impl Stepper {
     /// Informs the engine of the result of the call in progress. Returns `None` if there is none.
     pub fn end(&mut self) -> Option<Outcome> {
         let (effect, outcome, failure) = self.running_call.take()?;
-        self.callbacks.handle_outcome(&effect, outcome);
+        self.callbacks.end_warning(&effect, outcome);
         self.engine.handle_outcome(self.now, effect, outcome);
         let report = Report::Health(self.health(), failure, self.listeners.clone());
         self.reporter.report(&report, &self.callbacks);
