@@ -2,10 +2,8 @@
 //!
 //! `cargo run -p snapshot-io --example embed_tokio`
 
-use std::error::Error;
 use std::io::{self, Write};
-use std::path::Path;
-use std::time::Duration;
+use std::{error::Error, path::Path, time::Duration};
 
 use snapshot_io::{Event, Identity, LamportTime, Options};
 use tokio::sync::mpsc;
@@ -49,9 +47,11 @@ async fn live(path: &Path, heard: Vec<Heard>, out: &mut impl Write) -> Result<()
                 writeln!(out, "  has handled deploy {time}")?;
             }
             Heard::Deploy(time) => {
-                // A deploy must not run twice, even after a power failure.
-                let position = log.record(Event::User(time));
-                timeout(Duration::from_secs(5), log.durable(position)).await??;
+                // A deploy should not run twice, even after a power failure. A broken disk does not stop it.
+                let durable = log.durable(log.record(Event::User(time)));
+                if log.health().stale.is_none() {
+                    _ = timeout(Duration::from_secs(1), durable).await;
+                }
                 writeln!(out, "  handles deploy {time}")?;
             }
         }

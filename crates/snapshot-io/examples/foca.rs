@@ -7,7 +7,8 @@
 pub(crate) mod scenario;
 
 use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
-use std::{error::Error, io, iter, path::Path, time::Duration, time::Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::{error::Error, io, iter, path::Path};
 
 use foca::{AccumulatingRuntime as Runtime, Config, Foca, NoCustomBroadcast};
 use foca::{OwnedNotification as Heard, PostcardCodec, Timer};
@@ -17,7 +18,6 @@ use snapshot_io::{Identity, Options, Rejoiner, Snapshotter};
 
 type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// The cluster's name begins each datagram, because a node of another cluster may have taken an old address.
 const LABEL: &[u8] = b"prod\n";
 
@@ -64,7 +64,7 @@ impl Node {
         let identity = Identity::of_node(name(node))?.in_cluster("prod")?;
         let (log, _) = Options::new().identity(identity).open(path)?;
         let rejoiner = log.rejoin().with_seeds(seeds.iter().copied());
-        let life = log.next_incarnation().wait(TIMEOUT)?;
+        let life = next_life(&log, 0);
         let config = Config { notify_down_members: true, ..Config::simple() };
         let (id, random) = (Id { node, addr: addr.parse()?, life }, StdRng::seed_from_u64(life));
         let (foca, socket) = (Foca::new(id, config, random, PostcardCodec), UdpSocket::bind(addr)?);
@@ -102,7 +102,7 @@ impl Node {
                     _ = self.log.record_gone(name(old.node));
                 }
                 Heard::Defunct => {
-                    let life = self.log.next_incarnation().wait(TIMEOUT)?;
+                    let life = next_life(&self.log, self.foca.identity().life);
                     let id = Id { life, ..self.foca.identity().clone() };
                     self.foca.change_identity(id, &mut self.runtime)?;
                 }
@@ -118,6 +118,12 @@ impl Node {
         }
         Ok(())
     }
+}
+
+/// Returns a life above `last`. If the disk is full or hangs, the Unix time takes the place of a stored number.
+fn next_life(log: &Snapshotter, last: u64) -> u64 {
+    let stored = log.next_incarnation_above(last).wait(Duration::from_secs(5));
+    stored.unwrap_or_else(|_| UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().max(last + 1))
 }
 
 fn main() -> Outcome {

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Result;
 use chitchat::transport::Transport;
@@ -11,6 +11,7 @@ use chitchat::{
 };
 use snapshot_io::{Identity, Options};
 use tokio::net::lookup_host;
+use tokio::time::timeout;
 
 /// The settings of an agent.
 pub struct Config {
@@ -39,7 +40,12 @@ pub async fn run(
 ) -> Result<()> {
     let identity = Identity::of_node(&config.name)?.in_cluster(&config.cluster)?;
     let (log, _) = Options::new().identity(identity).open(&config.snapshot)?;
-    let chat = start(log.next_incarnation().await?).await?;
+    // If the disk is full or hangs, the Unix time takes the place of a stored number.
+    let generation = match timeout(Duration::from_secs(5), log.next_incarnation()).await {
+        Ok(Ok(stored)) => stored,
+        _ => UNIX_EPOCH.elapsed()?.as_secs(),
+    };
+    let chat = start(generation).await?;
     let rejoiner = log.rejoin().with_seeds(&config.seeds);
     let mut live = chat.chitchat().lock().await.live_nodes_watcher();
     let record = async {

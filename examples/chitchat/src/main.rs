@@ -2,6 +2,7 @@
 //!
 //! `cargo run -- prod a 127.0.0.1:7001 a.snapshot 127.0.0.1:7002`
 
+use std::io::{self, Write};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -12,7 +13,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<()> {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+    // By default, this logger panics if its own disk is full, and so does `println!`.
+    tracing_subscriber::fmt().with_writer(io::stderr).log_internal_errors(false).init();
     let args: Vec<_> = std::env::args().skip(1).collect();
     let [cluster, name, addr, snapshot, seeds @ ..] = args.as_slice() else {
         bail!("usage: chitchat-agent CLUSTER NAME IP:PORT SNAPSHOT [SEED]...");
@@ -31,7 +33,7 @@ async fn main() -> Result<()> {
         tokio::spawn(async move {
             while live.changed().await.is_ok() {
                 let names: Vec<_> = live.borrow().keys().map(|id| id.node_id.clone()).collect();
-                println!("members: {names:?}");
+                _ = writeln!(io::stdout(), "members: {names:?}");
             }
         });
         Ok(chat)

@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use super::{Node, Outcome, TIMEOUT};
+use super::{Node, Outcome};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn run(dir: &Path, out: &mut impl Write) -> Outcome {
     let (addr, path) = (|n| format!("127.0.67.{n}:7946"), |n| dir.join(format!("node-{n}")));

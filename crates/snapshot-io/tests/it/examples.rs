@@ -212,6 +212,18 @@ fn a_new_node_of_another_engine_replaces_a_dead_one_with_the_same_life() {
     }
 }
 
+#[test]
+fn a_node_of_another_engine_starts_and_renews_itself_without_a_stored_incarnation() {
+    let (swim, own) = (Swim::new(), "127.0.67.61:7946");
+    fs::create_dir(swim.0.path().join("2.incarnation.rewrite")).unwrap();
+    let mut nodes = [swim.start(1, own, &[]), swim.start(2, "127.0.67.62:7946", &[own])];
+    let first = scenario::settle(&mut nodes).unwrap()[1];
+    // The second node hangs, and is declared down.
+    scenario::settle(&mut nodes[..1]).unwrap();
+    assert!(scenario::settle(&mut nodes).unwrap()[1] > first);
+    assert!(!swim.0.path().join("2.incarnation").exists());
+}
+
 /// Returns what the next run of a node would recover.
 fn read_back(path: &Path) -> Recovery {
     Options::new().open(path).unwrap().1

@@ -21,6 +21,13 @@ fn the_first_agent_waits_for_the_second() {
 }
 
 #[test]
+fn an_agent_that_cannot_store_its_generation_joins_all_the_same() {
+    let Some(mut lab) = Lab::new(14) else { return };
+    fs::create_dir_all(lab.folder('b').join("snapshot.incarnation.rewrite")).unwrap();
+    lab.form("ab");
+}
+
+#[test]
 fn all_are_killed_at_once() {
     let Some(mut lab) = Lab::new(2) else { return };
     lab.form("abcde");

@@ -1,4 +1,5 @@
 use std::error::Error;
+use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 use std::{env, io, thread};
@@ -6,7 +7,8 @@ use std::{env, io, thread};
 use snapshot_io::{Event, Identity, Options};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    tracing_subscriber::fmt().with_writer(io::stderr).init();
+    // By default, this logger panics if its own disk is full.
+    tracing_subscriber::fmt().with_writer(io::stderr).log_internal_errors(false).init();
     run(env::args_os().nth(1).ok_or("usage: agent SNAPSHOT")?.as_ref())
 }
 
@@ -23,10 +25,10 @@ fn run(path: &Path) -> Result<(), Box<dyn Error>> {
             Heard::Left(name) => _ = log.record_gone(name),
             Heard::User(time) if log.is_old_event(time) => {}
             Heard::User(time) => {
-                let position = log.record(Event::User(time.into()));
-                // If the disk fails, the library logs that, and this agent continues.
-                _ = log.written(position).wait(Duration::from_secs(5));
-                println!("handles event {time}");
+                let written = log.written(log.record(Event::User(time.into())));
+                // A full or hanging disk must not hold up the events of the members.
+                _ = log.health().stale.is_none().then(|| written.wait(Duration::from_millis(100)));
+                _ = writeln!(io::stdout(), "handles event {time}");
             }
         }
     }

@@ -21,6 +21,7 @@ mod formatted;
 #[cfg(rustfmt)]
 #[path = "agent_engine.rs"]
 mod formatted_engine;
+mod full_disk;
 mod leave;
 mod power;
 #[path = "../../../examples/reopen.rs"]
