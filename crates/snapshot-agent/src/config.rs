@@ -69,7 +69,7 @@ pub(crate) struct Config {
     /// All messages between agents are encrypted with it, and agents with another key are ignored.
     #[arg(long, env = "SNAPSHOT_AGENT_KEY_FILE", value_name = "PATH")]
     pub(crate) key_file: Option<PathBuf>,
-    /// Allow a start without a key, so that any host can join, and POST requests if no token is set.
+    /// Allow a start without a key, so that any host can join, and all HTTP requests if no token is set.
     #[arg(long, env = "SNAPSHOT_AGENT_INSECURE", value_name = "BOOL")]
     #[arg(num_args = 0..=1, require_equals = true)]
     #[arg(default_value = "false", default_missing_value = "true")]
@@ -113,7 +113,7 @@ pub(crate) struct Config {
     /// File with a token that requests must send as `Authorization: Bearer TOKEN`.
     ///
     /// Only `GET /v1/health` and `GET /metrics` do not need it.
-    /// Without a token, POST requests are refused, and all users of this machine can read the members.
+    /// Without a token, all other requests are refused, unless you pass --insecure.
     /// The token can also be in the configuration file as `http-token`, or in the variable `SNAPSHOT_AGENT_HTTP_TOKEN`.
     #[arg(long, env = "SNAPSHOT_AGENT_HTTP_TOKEN_FILE", value_name = "PATH")]
     pub(crate) http_token_file: Option<PathBuf>,

@@ -31,7 +31,7 @@ pub(crate) struct Access {
     names: Vec<String>,
     /// Needed by all requests, apart from those that read [`OPEN_PATHS`].
     token: Option<Token>,
-    /// Whether requests that change something are answered if there is no token.
+    /// Whether all requests are answered if there is no token.
     is_insecure: bool,
 }
 
@@ -80,8 +80,8 @@ impl Access {
                 Err(Failure(StatusCode::UNAUTHORIZED, message.to_owned()))
             }
             // All users of the machine can reach loopback.
-            None if !only_reads && !self.is_insecure => {
-                let message = "this agent has no HTTP token, so it refuses all changes; start it with --http-token-file, or with --insecure to allow them for all users of this machine";
+            None if !self.is_insecure => {
+                let message = "this agent has no HTTP token, so it shows only its health and its metrics; start it with --http-token-file, or with --insecure to allow all requests for all users of this machine";
                 Err(Failure(StatusCode::FORBIDDEN, message.to_owned()))
             }
             _ => Ok(()),
@@ -153,7 +153,7 @@ mod tests {
     #[track_caller]
     fn check(host: &str, is_own: bool) {
         let access =
-            Access { names: vec!["Agent.example".to_owned()], token: None, is_insecure: false };
+            Access { names: vec!["Agent.example".to_owned()], token: None, is_insecure: true };
         let request = Request::builder().header(header::HOST, host).body(Body::empty()).unwrap();
         assert_eq!(access.check(&request).is_ok(), is_own, "{host}");
     }
@@ -171,7 +171,7 @@ mod tests {
             check(host, false);
         }
         let request = Request::builder().uri("http://evil.example/").body(Body::empty()).unwrap();
-        let access = Access { names: Vec::new(), token: None, is_insecure: false };
+        let access = Access { names: Vec::new(), token: None, is_insecure: true };
         assert!(access.check(&request).is_err());
     }
 

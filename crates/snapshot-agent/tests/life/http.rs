@@ -100,7 +100,7 @@ fn a_web_page_whose_name_points_to_loopback_is_refused() {
 }
 
 #[test]
-fn without_a_token_nothing_can_be_changed() {
+fn without_a_token_nothing_can_be_changed_and_no_member_read() {
     let mut command = without_secrets();
     command.arg("--key-file").arg(&*KEY_FILE);
     let a = Agent::run(command);
@@ -109,6 +109,7 @@ fn without_a_token_nothing_can_be_changed() {
         let error = answer["error"].as_str().unwrap_or_default();
         assert!(status == 403 && error.contains("--http-token-file"), "{path}: {status} {answer}");
     }
+    assert_eq!([a.get("/v1/members").0, a.get("/metrics").0], [403, 200]);
     let health = a.get_json("/v1/health");
     assert_eq!((&health["status"], &health["event_clock"]), (&json!("ok"), &json!(1)));
 }
