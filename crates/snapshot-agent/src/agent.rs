@@ -57,6 +57,7 @@ pub(crate) fn run(config: Config) -> ExitCode {
 async fn live(config: Config) -> Outcome {
     let signals = Signals::new().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let identity = identity(&config)?;
+    let seeds = seeds(&config)?;
     let credentials = Credentials::new(&config)?;
     let access = http::Access::new(&config)?;
     let listener = listen(config.http.0).await?;
@@ -70,7 +71,7 @@ async fn live(config: Config) -> Outcome {
             .map_err(|error| error.to_string())??
     };
     let unsent = unsent_events(&config, &recovery)?;
-    let search = Search::new(log.rejoin().with_seeds(seeds(&config)?));
+    let search = Search::new(log.rejoin().with_seeds(&config.join));
     let Started { engine, events, exchanges } =
         engine::start(&config, &credentials, recovery.clocks).await?;
     let pause = engine::gossip_interval(&config);
@@ -78,7 +79,7 @@ async fn live(config: Config) -> Outcome {
     let delivery = Delivery::start(log.clone(), config.durability(), tokio::io::stdout());
     let addr = engine.advertise_node().address().to_string();
     info!(name = config.name, addr, http = ?http, "ready");
-    let has_seeds = config.join.iter().any(|seed| *seed != addr);
+    let has_seeds = seeds.iter().any(|seed| *seed != addr);
     let http = http.map(|http| http.to_string());
     delivery.send(&Line::Ready { name: &config.name, addr, http }, None);
     let seen = recovery.clocks.event_clock;
@@ -196,12 +197,14 @@ fn identity(config: &Config) -> Outcome<Identity> {
         .map_err(|error| format!("--cluster {:?}: {error}", config.cluster))
 }
 
-/// Returns the addresses of the configured nodes.
-fn seeds(config: &Config) -> Outcome<&[String]> {
-    for addr in &config.join {
-        Member::of(addr, addr).map_err(|error| format!("--join {addr:?}: {error}"))?;
-    }
-    Ok(&config.join)
+/// Returns the seeds as the rejoiner reads them: without the white space around them, and without empty ones.
+fn seeds(config: &Config) -> Outcome<Vec<String>> {
+    let seeds = config.join.iter().map(|seed| seed.trim_ascii()).filter(|seed| !seed.is_empty());
+    let checked = |seed: &str| match Member::of(seed, seed) {
+        Ok(_) => Ok(seed.to_owned()),
+        Err(error) => Err(format!("--join {seed:?}: {error}")),
+    };
+    seeds.map(checked).collect()
 }
 
 /// Waits for a signal or a request to leave. A further signal ends the process immediately.

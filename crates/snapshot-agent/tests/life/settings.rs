@@ -118,3 +118,19 @@ fn the_disk_of_another_node_is_refused_without_the_name_of_its_cluster() {
     assert!(code == Some(1) && words.iter().all(|word| message.contains(word)), "{message}");
     assert_eq!(fs::read(&file).unwrap(), before);
 }
+
+#[test]
+fn white_space_and_empty_seeds_stop_no_agent() {
+    let a = Agent::start("a", &[]);
+    let (_port, silent) = crate::gossip::silent_node();
+    let start = |name: &str, seeds: &str| {
+        let mut command = program();
+        command.args(["--name", name]).env("SNAPSHOT_AGENT_JOIN", seeds);
+        Agent::run(command)
+    };
+    for (name, seeds) in [("space", "SILENT, A"), ("comma", "A,"), ("return", "A\r")] {
+        start(name, &seeds.replace("SILENT", &silent).replace('A', &a.addr)).wait_for_join("a");
+    }
+    let (status, answer) = start("empty", "").post("/v1/event", "{\"name\":\"n\"}");
+    assert_eq!((status, answer), (200, serde_json::json!({ "ltime": 1 })), "it begins a cluster");
+}
