@@ -1,6 +1,7 @@
 //! The gossip engine: its configuration, its start, and contacting nodes.
 
 use std::fmt::{self, Display};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use memberlist_core::delegate::EventDelegate;
@@ -157,7 +158,7 @@ async fn add_early_members(engine: &Engine) {
 /// Why a node was not contacted.
 #[derive(Debug)]
 pub(crate) enum ContactError {
-    /// The address is our own: the node that had it before has moved.
+    /// The address is this node's own, because it is a seed, or because the node that had it before has moved.
     Own,
     Failed(String),
 }
@@ -171,32 +172,34 @@ impl Display for ContactError {
     }
 }
 
-/// Contacts the node at an address. Both sides then exchange the members that they know.
+/// Contacts the nodes at these addresses of one name, apart from this node. Both sides then exchange the members that they
+/// know. Calls `answered` after each success, and succeeds if one node has answered.
 ///
 /// Several contacts can run at the same time. The engine's own `join` waits for one after another, so that an
 /// unreachable host delays all others.
 ///
 /// If `forget` is set, old user events are skipped: for a node that was never in the cluster.
-pub(crate) async fn contact(engine: &Engine, addr: &str, forget: bool) -> Result<(), ContactError> {
-    let failed = |error: &dyn Display| ContactError::Failed(error.to_string());
-    let own = engine.advertise_node();
-    let mut error = failed(&"the name has no address");
-    for addr in tokio::net::lookup_host(addr).await.map_err(|error| failed(&error))? {
-        if addr == *own.address() {
-            return Err(ContactError::Own);
-        }
+pub(crate) async fn contact<Answered: Future>(
+    engine: &Engine,
+    addrs: impl IntoIterator<Item = SocketAddr>,
+    forget: bool,
+    answered: impl Fn() -> Answered,
+) -> Result<(), ContactError> {
+    let own = *engine.advertise_node().address();
+    let mut outcome = Err(ContactError::Own);
+    for addr in addrs.into_iter().filter(|addr| *addr != own) {
         let addr = MaybeResolvedAddress::resolved(addr);
         let joined = if forget {
-            engine.join(addr, true).await.map_err(|error| failed(&error))
+            engine.join(addr, true).await.map_err(|error| error.to_string())
         } else {
-            engine.memberlist().join(addr).await.map_err(|error| failed(&error))
+            engine.memberlist().join(addr).await.map_err(|error| error.to_string())
         };
-        match joined {
-            Ok(_) => return Ok(()),
-            Err(why) => error = why,
+        if joined.is_ok() {
+            answered().await;
         }
+        outcome = outcome.or(joined.map(drop).map_err(ContactError::Failed));
     }
-    Err(error)
+    outcome
 }
 
 #[cfg(test)]
@@ -209,6 +212,19 @@ pub(crate) mod tests {
     /// Returns the credentials of an agent of this cluster.
     pub(crate) fn credentials(cluster: &str) -> Credentials {
         Credentials { label: cluster.try_into().unwrap(), key: Some(Key([1; 32])) }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_name_with_several_addresses_leads_to_all_other_nodes() {
+        let mut engines = Vec::new();
+        for name in ["own", "b", "c"] {
+            engines.push(start(name, "127.0.0.1:0", "").await);
+        }
+        let [own, b, c] = [0, 1, 2].map(|it| *engines[it].0.advertise_node().address());
+        let (engine, closed) = (&engines[0].0, test_support::closed_port());
+        assert!(matches!(contact(engine, [own], true, || async {}).await, Err(ContactError::Own)));
+        contact(engine, [own, b, closed, c, closed], true, || async {}).await.unwrap();
+        assert_eq!(engine.members().await.len(), 3);
     }
 
     /// Starts an engine with the settings of an agent.

@@ -46,6 +46,11 @@ pub(crate) async fn follow(agent: Arc<Agent>, events: Events, seen: LamportTime)
     while let Ok(event) = events.recv().await {
         match event {
             Event::Member(event) => {
+                // With a peer in its snapshot, the next run wants all events after the stored time, so that time comes first.
+                let is_peer = event.members().iter().any(|it| **it.node().id() != *agent.name);
+                if is_peer && !agent.has_met_others.load(Ordering::Relaxed) {
+                    agent.exchange.wait_for_join().await;
+                }
                 agent.read_clock().await;
                 members(&agent, &event);
                 search::report(&agent).await;

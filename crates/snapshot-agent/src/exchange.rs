@@ -65,8 +65,10 @@ pub(crate) struct Exchange {
     load: Mutex<Load>,
     /// Notified when other agents may lack something.
     changed: Notify,
-    /// Whether it is known which events are older than the membership of this agent.
-    has_joined: watch::Sender<bool>,
+    /// The Lamport time up to which events are older than the membership of this agent, once that is known. The agent passes
+    /// them on, but its application does not get them.
+    joined_after: watch::Sender<Option<u64>>,
+    has_seeds: bool,
     early: Early,
     /// The alive members that take no part, so that the engine must send events.
     outsiders: Mutex<HashSet<SmolStr>>,
@@ -103,7 +105,8 @@ impl Exchange {
             window: Mutex::new(Window::new(seen)),
             load: Mutex::default(),
             changed: Notify::new(),
-            has_joined: watch::Sender::new(has_met_others || !has_seeds),
+            joined_after: watch::Sender::new(has_met_others.then_some(0)),
+            has_seeds,
             early: Early::new(unsent, has_met_others || has_seeds),
             outsiders: Mutex::default(),
             is_closed: AtomicBool::new(false),
@@ -112,21 +115,12 @@ impl Exchange {
         }
     }
 
-    /// Reports the first contact with the cluster. Events before the Lamport time `skip` are not for this agent.
-    pub(crate) fn join(&self, skip: Option<u64>) {
-        self.has_joined.send_if_modified(|has_joined| {
-            if let Some(skip) = skip.filter(|_| !*has_joined) {
-                self.window().skip(skip.saturating_sub(1));
-            }
-            !std::mem::replace(has_joined, true)
-        });
-    }
-
-    /// Waits for the first contact with the cluster, unless its nodes do not answer.
-    async fn joined(&self) {
-        let mut has_joined = self.has_joined.subscribe();
-        if timeout(JOIN, has_joined.wait_for(|has_joined| *has_joined)).await.is_err() {
-            self.join(None);
+    /// Waits until it is known which events are from before the agent's join, but only briefly.
+    pub(crate) async fn wait_for_join(&self) {
+        let mut joined_after = self.joined_after.subscribe();
+        if joined_after.borrow().is_none() {
+            self.changed.notify_one();
+            let _ = timeout(JOIN, joined_after.wait_for(Option::is_some)).await;
         }
     }
 
@@ -158,6 +152,41 @@ impl Exchange {
     fn load(&self) -> MutexGuard<'_, Load> {
         self.load.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Handles that a node has answered a contact, and so has given its clock to the engine.
+pub(crate) async fn answered(agent: &Agent) {
+    // The agent may have reached itself under another address.
+    if agent.alive().await > 1 {
+        join(agent, agent.engine.stats().await.get_event_time()).await;
+    }
+}
+
+/// Handles the clock of a peer that has found this agent, or that has answered before the contact has ended.
+async fn meet(agent: &Agent, clock: u64) {
+    // A contact has the clock of the moment of the join, and later events are for this agent.
+    if agent.exchange.has_seeds {
+        agent.exchange.wait_for_join().await;
+    }
+    join(agent, clock).await;
+}
+
+/// Takes the first clock of the cluster that a new agent learns. The snapshot stores it, so that the earlier events are old
+/// after a restart, too.
+async fn join(agent: &Agent, clock: u64) {
+    {
+        // Under this lock, each event of the agent itself is either delivered already or gets a later time.
+        let (mut window, last) = (agent.exchange.window(), clock.saturating_sub(1));
+        if agent.exchange.joined_after.borrow().is_some() {
+            return;
+        }
+        window.witness(clock);
+        if last > 0 {
+            events::record(agent, Record::User(LamportTime(last)));
+        }
+        agent.exchange.joined_after.send_replace(Some(last));
+    }
+    announce(agent).await;
 }
 
 /// Sends a new event to the cluster. If the event must wait for the cluster, returns the numbers of unsent events.
@@ -205,8 +234,9 @@ pub(crate) async fn take(agent: &Agent, events: &[Event]) -> io::Result<()> {
 
 /// Returns whether the event is new.
 fn offer(agent: &Agent, window: &mut Window, event: &Event) -> bool {
+    let is_before_join = Some(event.time) <= *agent.exchange.joined_after.borrow();
     match window.insert(event.clone()) {
-        Offer::New if agent.exchange.early.is_echo(event) => {
+        Offer::New if is_before_join || agent.exchange.early.is_echo(event) => {
             events::record(agent, Record::User(LamportTime(event.time)));
             true
         }
@@ -251,7 +281,7 @@ pub(crate) async fn run(agent: Arc<Agent>, pause: Duration) {
         };
         if agent.exchange.needs_engine() {
             // The cluster may have no agent for an exchange, so the clock comes from the engine.
-            agent.exchange.joined().await;
+            meet(&agent, 0).await;
             witness(&agent, agent.engine.stats().await.get_event_time()).await;
         }
         for peer in peers(&agent, count).await {
@@ -325,13 +355,13 @@ async fn limited<T>(exchange: impl Future<Output = io::Result<T>>) -> io::Result
 /// Begins an exchange. Returns the connection, the span that this agent has sent, and the answer.
 async fn greet(agent: &Agent, addr: SocketAddr) -> io::Result<(Stream, Span, Hello)> {
     let (exchange, cipher) = (&agent.exchange, &agent.exchange.cipher);
-    exchange.joined().await;
     let mut peer = Stream::connect(addr).await?;
     let own = exchange.window().span();
     peer.write_all(&[MARK]).await?;
     let hello = Hello { span: own, label: exchange.label.clone(), digest: Vec::new() };
     send::<Hello>(&mut peer, cipher, hello.encode()).await?;
-    let theirs = receive(&mut peer, cipher).await?;
+    let theirs: Hello = receive(&mut peer, cipher).await?;
+    meet(agent, theirs.span.clock).await;
     Ok((peer, own, theirs))
 }
 
@@ -362,7 +392,7 @@ async fn answer(agent: &Agent, mut peer: Stream) -> io::Result<()> {
     if theirs.label != exchange.label {
         return Err(io::Error::other("the agent is in another cluster"));
     }
-    exchange.joined().await;
+    meet(agent, theirs.span.clock).await;
     let (own, digest) = {
         let window = exchange.window();
         (window.span(), window.digest(window.span().common(theirs.span)))

@@ -8,6 +8,7 @@ use tracing::info;
 
 use crate::engine::{self, ContactError};
 use crate::events::Line;
+use crate::exchange;
 use crate::shared::Agent;
 
 /// The rejoiner, and what the agent reports about it.
@@ -50,11 +51,12 @@ pub(crate) async fn report(agent: &Agent) {
 async fn contact(agent: &Agent, name: Vec<u8>, addr: String) -> bool {
     // An agent that was never in the cluster, or has left it, does not get earlier events.
     let forget = !agent.has_met_others.load(Ordering::Relaxed);
-    let outcome = engine::contact(&agent.engine, &addr, forget).await;
-    if outcome.is_ok() {
-        let clock = agent.engine.stats().await.get_event_time();
-        agent.exchange.join(forget.then_some(clock));
-    }
+    let outcome = match tokio::net::lookup_host(&addr).await {
+        Ok(addrs) => {
+            engine::contact(&agent.engine, addrs, forget, || exchange::answered(agent)).await
+        }
+        Err(error) => Err(ContactError::Failed(error.to_string())),
+    };
     let (list, name) = match (name.is_empty(), &outcome) {
         // Agents often share one list of seeds.
         (true, Err(ContactError::Own)) => return true,

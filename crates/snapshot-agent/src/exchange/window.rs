@@ -80,12 +80,6 @@ impl Window {
         self.span
     }
 
-    /// Ignores all events up to this time from now on.
-    pub(crate) fn skip(&mut self, time: u64) {
-        self.span.after = self.span.after.max(time);
-        self.witness(time.saturating_add(1));
-    }
-
     /// Advances the clock to this time, if it is later. Returns whether it was.
     pub(crate) fn witness(&mut self, clock: u64) -> bool {
         let is_later = clock > self.span.clock;

@@ -212,3 +212,40 @@ fn an_agent_gets_all_missed_events_however_many_there_were_before() {
     delivered.sort_by_key(|event| missed.iter().position(|one| one == event));
     assert_eq!(delivered, missed);
 }
+
+#[test]
+fn a_new_agent_without_seeds_ignores_the_events_from_before_its_cluster_has_found_it() {
+    let addr = crate::gossip::silent_node().1;
+    let b = Agent::start("b", &[]);
+    b.send("old");
+    let c = Agent::start("c", &[&"--join", &b.addr, &"--join", &addr]);
+    c.wait_for_join("b");
+    b.send("also old");
+    c.user_events("also old");
+    let a = Agent::start("a", &[&"--bind", &addr]);
+    // It reports its first peer only when it has the clock of the cluster.
+    let is_peer = |event: &serde_json::Value| {
+        event["event"] == "member-join" && event["members"][0]["name"] != "a"
+    };
+    assert!(a.events_until(is_peer).iter().all(|event| event["event"] != "user"));
+    b.send("new");
+    assert_eq!(a.user_events("new"), ["new"]);
+}
+
+#[test]
+fn a_new_agent_stores_the_time_of_its_join_before_its_first_peer() {
+    let (_dir, file) = temporary("b");
+    let a = Agent::start("a", &[]);
+    let last = ["old", "also old"].map(|payload| a.send(payload))[1];
+    let b = Agent::start("b", &[&"--snapshot", &file, &"--join", &a.addr]);
+    b.wait_for_join("a");
+    b.post("/v1/sync", "");
+    b.kill();
+    // A kill can leave each prefix of these lines.
+    let text = fs::read_to_string(&file).unwrap();
+    let before_peer = text.split_once("\nalive: a ").unwrap().0;
+    assert!(before_peer.contains(&format!("\nevent-clock: {last}")), "{text}");
+    let b = Agent::start("b", &[&"--snapshot", &file]);
+    a.send("new");
+    assert_eq!(b.user_events("new"), ["new"]);
+}
