@@ -334,6 +334,8 @@ pub(crate) async fn close(agent: &Agent) {
     let _ = timeout(FAREWELL, exchanges).await;
     if agent.is_leaving() {
         agent.exchange.early.discard();
+    } else {
+        agent.exchange.early.expire();
     }
 }
 

@@ -17,7 +17,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tokio::sync::{Notify, watch};
 use tokio::task::block_in_place;
@@ -83,13 +83,22 @@ impl Early {
         });
     }
 
+    /// Drops the events that have waited for too long, and stores the others by the present date.
+    pub(super) fn expire(&self) {
+        self.with_file(EarlyFile::expire);
+    }
+
     /// Returns whether the application has this event already, because it was an early one.
     pub(super) fn is_echo(&self, event: &Event) -> bool {
         lock(&self.echoes).remove(&event.payload)
     }
 
     fn with_file<T>(&self, work: impl FnOnce(&mut EarlyFile) -> T) -> T {
-        block_in_place(|| work(&mut lock(&self.file)))
+        block_in_place(|| {
+            let mut file = lock(&self.file);
+            file.follow_date(SystemTime::now());
+            work(&mut file)
+        })
     }
 }
 
@@ -132,7 +141,10 @@ pub(super) fn keep(agent: &Agent, name: &str, payload: &[u8]) -> Result<Option<U
 /// Waits until the agent has met its cluster, and sends the early events until none is left.
 pub(crate) async fn send(agent: Arc<Agent>) {
     let early = &agent.exchange.early;
-    early.has_met.notified().await;
+    // The date may be corrected meanwhile, and the agent may be killed at any time.
+    while timeout(COMPARE, early.has_met.notified()).await.is_err() {
+        early.expire();
+    }
     // If the agent ends, the events stay in the file for the next start.
     while agent.exchange.open_window().is_ok() {
         let (unsent, has_untimed) = early.with_file(|file| {

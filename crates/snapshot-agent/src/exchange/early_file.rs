@@ -23,6 +23,8 @@ const MAX_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 const MAX_LINES: usize = 2 * MAX;
 /// Maximum number of bytes that are read: enough for all lines, even if JSON escapes each byte of their events.
 const MAX_BYTES: u64 = 64 << 20;
+/// A smaller change of the system's date hardly matters for [`MAX_AGE`].
+const MIN_STEP_S: u64 = 60;
 /// Minimum time between two log lines about dropped events. A lone agent may drop one for each new event.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -35,7 +37,8 @@ pub(crate) struct EarlyFile {
     lines: usize,
     dropped: u64,
     warned: Option<Instant>,
-    /// The Unix time at the start. Ages count from it, so a later change of the system's date drops no event.
+    /// The Unix time at the start, or at the last change of the system's date. Ages count from it, so such a change drops no
+    /// event.
     opened: (Duration, Instant),
 }
 
@@ -64,8 +67,7 @@ pub(crate) struct Unsent {
 impl EarlyFile {
     /// Creates an empty list without a file. `date` is the current time.
     pub(crate) fn in_memory(date: SystemTime) -> Self {
-        let date = date.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        let (entries, opened) = (VecDeque::new(), (date, Instant::now()));
+        let (entries, opened) = (VecDeque::new(), (unix_time(date), Instant::now()));
         Self { path: None, entries, lines: 0, dropped: 0, warned: None, opened }
     }
 
@@ -135,6 +137,21 @@ impl EarlyFile {
             self.count_dropped(1);
         }
         Ok(())
+    }
+
+    /// Stores the events with new dates if the system's date was set, so that the next run finds their true ages.
+    pub(super) fn follow_date(&mut self, date: SystemTime) {
+        let (date, before_s) = (unix_time(date), self.now_s());
+        if date.as_secs().abs_diff(before_s) < MIN_STEP_S {
+            return;
+        }
+        self.opened = (date, Instant::now());
+        for accepted_s in self.entries.iter_mut().filter_map(|entry| entry.accepted_s.as_mut()) {
+            *accepted_s = date.as_secs().saturating_sub(before_s.saturating_sub(*accepted_s));
+        }
+        if !self.entries.is_empty() {
+            self.save();
+        }
     }
 
     /// Drops the events that have waited for too long.
@@ -261,6 +278,10 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
+fn unix_time(date: SystemTime) -> Duration {
+    date.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
+}
+
 fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut path = path.as_os_str().to_owned();
     path.push(suffix);
@@ -300,6 +321,20 @@ mod tests {
         assert_eq!(names(&open(&snapshot, 45)), ["third"]);
         assert_eq!(open(&snapshot, 50).unsent(), Unsent { waiting: 0, dropped: 1 });
         assert!(!path.exists());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn events_keep_their_ages_if_the_date_is_corrected() {
+        for (wrong, right) in [(0, 100), (100, 0)] {
+            let (_dir, snapshot) = temporary("a");
+            let mut file = open(&snapshot, wrong);
+            file.push("before", b"1").unwrap();
+            tokio::time::advance(HOUR * 10).await;
+            file.follow_date(SystemTime::UNIX_EPOCH + HOUR * (1000 + right));
+            file.push("after", b"2").unwrap();
+            assert_eq!(names(&open(&snapshot, right + 13)), ["before", "after"]);
+            assert_eq!(names(&open(&snapshot, right + 15)), ["after"]);
+        }
     }
 
     #[test]
