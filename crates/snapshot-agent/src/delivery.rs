@@ -4,6 +4,7 @@
 //! `--durability always` even if the power fails. Neither a slow disk nor a slow application blocks the engine: the
 //! queue is bounded.
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -32,7 +33,7 @@ pub(crate) struct Delivery {
 /// Counters of problems since the start.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
-    /// Lines that were dropped because the application did not read.
+    /// Lines that were dropped because the application did not read, or stdout was on a full disk.
     pub(crate) dropped: AtomicU64,
     /// Events that were delivered before they were safe on disk.
     pub(crate) at_risk: AtomicU64,
@@ -43,9 +44,12 @@ pub(crate) struct Counts {
 struct Line {
     text: Vec<u8>,
     after: Option<Position>,
-    /// Notified when the line is written.
-    waiting: Option<oneshot::Sender<()>>,
+    /// Notified when the line is written, and dropped if the line is.
+    waiting: Option<Waiting>,
 }
+
+/// A caller that waits until a line is written, and the number that it then gets.
+pub(crate) type Waiting = (oneshot::Sender<u64>, u64);
 
 impl Delivery {
     /// Starts the task that writes the lines.
@@ -56,17 +60,33 @@ impl Delivery {
     ) -> Self {
         let (queue, lines) = mpsc::channel(MAX_WAITING);
         let counts = Arc::new(Counts::default());
-        let writer =
-            Writer { log, durability, counts: Arc::clone(&counts), out: Some(out), at_risk: false };
+        let writer = Writer {
+            log,
+            durability,
+            counts: Arc::clone(&counts),
+            out,
+            has_failed: false,
+            at_risk: None,
+        };
         tokio::spawn(writer.run(lines));
         Self { queue, counts }
     }
 
     /// Queues a line. It is written in order, once the snapshot has everything up to `after`.
     pub(crate) fn send(&self, line: &impl Serialize, after: Option<Position>) {
+        self.send_for(None, line, after);
+    }
+
+    /// Does what [`send`](Self::send) does, for a caller that may wait.
+    pub(crate) fn send_for(
+        &self,
+        waiting: Option<Waiting>,
+        line: &impl Serialize,
+        after: Option<Position>,
+    ) {
         let Ok(mut text) = serde_json::to_vec(line) else { return };
         text.push(b'\n');
-        let is_full = self.queue.try_send(Line { text, after, waiting: None }).is_err();
+        let is_full = self.queue.try_send(Line { text, after, waiting }).is_err();
         if is_full {
             self.counts.dropped.fetch_add(1, Ordering::Relaxed);
         }
@@ -80,7 +100,7 @@ impl Delivery {
     /// Waits until all queued lines are written, at most for [`TIMEOUT`]. Returns at once if the queue is full.
     pub(crate) async fn drain(&self) {
         let (waiting, written) = oneshot::channel();
-        let last = Line { text: Vec::new(), after: None, waiting: Some(waiting) };
+        let last = Line { text: Vec::new(), after: None, waiting: Some((waiting, 0)) };
         if self.queue.try_send(last).is_ok() {
             let _ = tokio::time::timeout(TIMEOUT, written).await;
         }
@@ -95,10 +115,11 @@ struct Writer<W> {
     log: Snapshotter,
     durability: Durability,
     counts: Arc<Counts>,
-    /// `None` after the application has closed it.
-    out: Option<W>,
-    /// Whether the last wait for the disk failed.
-    at_risk: bool,
+    out: W,
+    /// Whether the last write has failed. It may have left a part of a line.
+    has_failed: bool,
+    /// The position of the last wait for the disk, if that has failed.
+    at_risk: Option<Position>,
 }
 
 impl<W: AsyncWrite + Unpin> Writer<W> {
@@ -117,55 +138,62 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
                 self.counts.at_risk.fetch_add(events as u64, Ordering::Relaxed);
             }
             let text: Vec<u8> = batch.iter().flat_map(|line| &line.text).copied().collect();
-            self.write(&text).await;
-            for waiting in batch.drain(..).filter_map(|line| line.waiting) {
-                let _ = waiting.send(());
+            if self.write(&text).await {
+                for (waiting, number) in batch.drain(..).filter_map(|line| line.waiting) {
+                    let _ = waiting.send(number);
+                }
             }
+            self.counts.dropped.fetch_add(batch.drain(..).len() as u64, Ordering::Relaxed);
             self.counts.is_full.store(false, Ordering::Relaxed);
         }
     }
 
-    /// Waits until the snapshot has everything up to `position`. While the disk is broken, only the first call waits.
+    /// Waits until the snapshot has everything up to `position`. While the disk is broken or hangs, only the first call waits.
     async fn is_kept(&mut self, position: Position) -> bool {
-        match self.log.health().stale {
-            // There is no file, which was already reported.
-            Some(Cause::Disabled) => return true,
-            Some(_) if self.at_risk => return false,
-            _ => {}
+        // There is no file, which was already reported.
+        if self.log.health().stale == Some(Cause::Disabled) {
+            return true;
         }
-        let kept = match self.durability {
-            Durability::Always => self.log.durable(position),
-            Durability::Interval(_) | Durability::Os => self.log.written(position),
-        };
+        let progress = self.log.progress();
+        let is_always = self.durability == Durability::Always;
+        if self.at_risk > Some(if is_always { progress.durable } else { progress.written }) {
+            return false;
+        }
+        let kept = if is_always { self.log.durable(position) } else { self.log.written(position) };
         let is_kept = matches!(tokio::time::timeout(TIMEOUT, kept).await, Ok(Ok(())));
-        if !is_kept && !self.at_risk {
+        if !is_kept && self.at_risk.is_none() {
             warn!(
                 health = %self.log.health(),
                 "the snapshot is too slow: events may be delivered again after a crash"
             );
         }
-        self.at_risk = !is_kept;
+        self.at_risk = (!is_kept).then_some(position);
         is_kept
     }
 
-    async fn write(&mut self, text: &[u8]) {
-        let Some(out) = &mut self.out else { return };
-        let written = match out.write_all(text).await {
-            Ok(()) => out.flush().await,
-            failed => failed,
+    /// Returns `false` if the application lacks these lines. If it has closed stdout, it wants none.
+    async fn write(&mut self, text: &[u8]) -> bool {
+        let end_of_part: &[u8] = if self.has_failed { b"\n" } else { b"" };
+        let written = async {
+            self.out.write_all(end_of_part).await?;
+            self.out.write_all(text).await?;
+            self.out.flush().await
         };
-        if let Err(error) = written {
-            warn!(%error, "stdout is closed: the agent continues without delivering events");
-            self.out = None;
+        let written = written.await;
+        if let (Err(error), false) = (&written, self.has_failed) {
+            warn!(%error, "cannot write to stdout: the agent continues, and drops events until it can");
         }
+        self.has_failed = written.is_err();
+        written.err().is_none_or(|error| error.kind() == io::ErrorKind::BrokenPipe)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::io;
     use std::path::{Path, PathBuf};
+    use std::pin::Pin;
     use std::sync::{Barrier, Mutex};
+    use std::task::{Context, Poll};
 
     use super::*;
     use snapshot_io::tools::OsStorage;
@@ -244,7 +272,51 @@ mod tests {
         assert_eq!(lines.next_line().await.unwrap().as_deref(), Some("2"));
         assert!(start.elapsed() >= TIMEOUT, "the event did not wait for the disk");
         assert_eq!(delivery.counts().at_risk.load(Ordering::Relaxed), 1);
+
+        let start = Instant::now();
+        delivery.send(&3, Some(log.record(Event::User(LamportTime(3)))));
+        assert_eq!(lines.next_line().await.unwrap().as_deref(), Some("3"));
+        assert_eq!(start.elapsed(), Duration::ZERO, "the disk still hangs");
         barrier.wait();
+    }
+
+    /// A file with room for this many bytes. Clones share it.
+    #[derive(Clone, Default)]
+    struct Small(Arc<Mutex<(Vec<u8>, usize)>>);
+
+    impl AsyncWrite for Small {
+        fn poll_write(
+            self: Pin<&mut Self>,
+            _: &mut Context<'_>,
+            bytes: &[u8],
+        ) -> Poll<io::Result<usize>> {
+            let (file, room) = &mut *self.0.lock().unwrap();
+            let len = bytes.len().min(*room - file.len());
+            file.extend(&bytes[..len]);
+            Poll::Ready(if len == 0 { Err(io::ErrorKind::StorageFull.into()) } else { Ok(len) })
+        }
+
+        fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+            Poll::Ready(Ok(()))
+        }
+
+        fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+            Poll::Ready(Ok(()))
+        }
+    }
+
+    #[tokio::test]
+    async fn delivery_continues_when_stdout_has_space_again() {
+        let out = Small::default();
+        let delivery = Delivery::start(Snapshotter::in_memory(), Durability::Os, out.clone());
+        for (line, room, is_written) in [(1111, 2, false), (2222, 2, false), (3333, 99, true)] {
+            out.0.lock().unwrap().1 = room;
+            let (waiting, written) = oneshot::channel();
+            delivery.send_for(Some((waiting, 0)), &line, None);
+            assert_eq!(written.await.is_ok(), is_written);
+        }
+        assert_eq!(out.0.lock().unwrap().0, b"11\n3333\n");
+        assert_eq!(delivery.counts().dropped.load(Ordering::Relaxed), 2);
     }
 
     #[tokio::test]

@@ -104,10 +104,9 @@ pub(crate) fn deliver(
         return;
     }
     let payload = String::from_utf8_lossy(payload);
-    agent.delivery.send(&Line::User { ltime: time, name, payload }, after);
-    if let Some(id) = id {
-        agent.answer_request(id, time);
-    }
+    // Otherwise a kill after the answer could keep the event from this application.
+    let waiting = id.and_then(|id| Some((agent.take_request(id)?, time)));
+    agent.delivery.send_for(waiting, &Line::User { ltime: time, name, payload }, after);
 }
 
 fn members(agent: &Agent, event: &MemberEvent<SmolStr, std::net::SocketAddr>) {

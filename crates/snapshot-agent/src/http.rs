@@ -192,7 +192,7 @@ async fn event(State(agent): Shared, body: Body<NewEvent>) -> Result<Json<Value>
     let time = tokio::time::timeout(TIMEOUT, time).await.ok().and_then(Result::ok);
     posted().remove(&id);
     let late = || {
-        let message = "the event was sent but not confirmed in time; do not send it again";
+        let message = "the event was sent, but not written to stdout in time; check that the application reads it, and do not send the event again";
         Failure(StatusCode::GATEWAY_TIMEOUT, message.to_owned())
     };
     let mut answer = json!({ "ltime": time.ok_or_else(late)? });

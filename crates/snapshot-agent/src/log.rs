@@ -14,6 +14,8 @@ pub(crate) fn start(config: &Config) {
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(false)
+        // Otherwise the logger panics if its own disk is full.
+        .log_internal_errors(false)
         .with_writer(|| OneLine(io::stderr()));
     match config.log_format {
         LogFormat::Text => log.init(),

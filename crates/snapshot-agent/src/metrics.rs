@@ -72,7 +72,7 @@ pub(crate) async fn render(agent: &Agent) -> String {
     page.counter("events_repeated", "Old events that were dropped.", load(&agent.repeated));
     page.counter(
         "events_dropped",
-        "Lines dropped because the application did not read.",
+        "Lines dropped because the application did not read, or stdout failed.",
         load(&counts.dropped),
     );
     let about = "Events delivered before they were safe on disk.";

@@ -82,13 +82,9 @@ impl Agent {
         self.is_leaving.load(Ordering::Relaxed)
     }
 
-    /// Passes the time of an event to the request that sent it.
-    pub(crate) fn answer_request(&self, id: u64, time: u64) {
-        let waiting = self.posted.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
-        if let Some(waiting) = waiting {
-            // The request may have ended already.
-            let _ = waiting.send(time);
-        }
+    /// Returns the request that has sent the event with this ID, if it still waits.
+    pub(crate) fn take_request(&self, id: u64) -> Option<oneshot::Sender<u64>> {
+        self.posted.lock().unwrap_or_else(PoisonError::into_inner).remove(&id)
     }
 }
 

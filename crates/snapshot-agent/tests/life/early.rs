@@ -305,3 +305,20 @@ fn the_early_events_of_a_released_agent_are_sent_once() {
         assert_eq!([a.user_events("last"), b.user_events("last")], [["last"], ["last"]], "{path}");
     }
 }
+
+#[test]
+fn the_application_has_each_event_whose_request_has_succeeded() {
+    let (_dir, file) = temporary("b");
+    let (_port, seed) = silent_node();
+    fs::write(&file, format!("alive: a {seed}\n")).unwrap();
+    for number in 0..20 {
+        // With a node in its snapshot, an agent takes an early event without a delay.
+        let early: &[&dyn AsRef<OsStr>] = &[&"--snapshot", &file];
+        let other: &[&dyn AsRef<OsStr>] =
+            &[&"--snapshot", &file.with_extension("alone"), &"--durability=always"];
+        let b = Agent::start("b", if number % 2 == 0 { early } else { other });
+        b.send(&number.to_string());
+        b.signal(Signal::KILL);
+        assert_eq!(b.user_events(&number.to_string()), [number.to_string()]);
+    }
+}

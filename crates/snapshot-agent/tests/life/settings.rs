@@ -134,3 +134,17 @@ fn white_space_and_empty_seeds_stop_no_agent() {
     let (status, answer) = start("empty", "").post("/v1/event", "{\"name\":\"n\"}");
     assert_eq!((status, answer), (200, serde_json::json!({ "ltime": 1 })), "it begins a cluster");
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_agent_whose_log_is_on_a_full_disk_joins_its_cluster() {
+    let a = Agent::start("a", &[]);
+    let mut command = program_after("exec 2>/dev/full");
+    command.args(["--name", "b", "--join", &a.addr]);
+    let b = Agent::run(command);
+    b.wait_for_join("a");
+    b.send("all the same");
+    assert_eq!(a.user_events("all the same"), ["all the same"]);
+    b.terminate();
+    assert!(b.end().success());
+}

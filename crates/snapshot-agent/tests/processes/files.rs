@@ -92,6 +92,29 @@ fn a_full_disk_affects_neither_the_agent_nor_its_cluster() {
     fixture.close("");
 }
 
+#[test]
+fn an_agent_starts_for_the_first_time_on_a_full_disk() {
+    const CASE: &str = "full-start";
+    let mut fixture = Fixture::new(CASE, 3);
+    let disk = match Disk::new(fixture.dir.path(), "64k") {
+        Ok(disk) => disk,
+        Err(why) => return skip(CASE, &why),
+    };
+    fixture.cluster.nodes[2].prefix = disk.namespace.prefix();
+    fixture.cluster.nodes[2].snapshot = disk.at.join("n2.snap");
+    disk.fill();
+    fixture.found();
+    fixture.send_from_all();
+    let http = fixture.cluster.nodes[2].http.unwrap();
+    let is_stale = || health(http).unwrap()["status"] != "ok";
+    assert!(is_stale());
+    disk.free();
+    fixture.cluster.wait("the log is written", |_| !is_stale()).unwrap();
+    fixture.cluster.kill_all().unwrap();
+    fixture.start_all(&[2, 1, 0], &[]);
+    fixture.close("");
+}
+
 fn is_beside(path: &Path, of: &Path) -> bool {
     let name = |path: &Path| path.file_name().unwrap().to_string_lossy().into_owned();
     name(path).starts_with(&name(of)) && path.is_file()
