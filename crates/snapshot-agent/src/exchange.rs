@@ -394,7 +394,6 @@ async fn answer(agent: &Agent, mut peer: Stream) -> io::Result<()> {
     if theirs.label != exchange.label {
         return Err(io::Error::other("the agent is in another cluster"));
     }
-    meet(agent, theirs.span.clock).await;
     let (own, digest) = {
         let window = exchange.window();
         (window.span(), window.digest(window.span().common(theirs.span)))
@@ -402,6 +401,10 @@ async fn answer(agent: &Agent, mut peer: Stream) -> io::Result<()> {
     let hello = Hello { span: own, label: theirs.label, digest: digest.clone() };
     send::<Hello>(&mut peer, cipher, hello.encode()).await?;
     let batch: Batch = receive(&mut peer, cipher).await?;
+    // Early events are new to the whole cluster, and their sender does not know its clock.
+    if !batch.digest.is_empty() {
+        meet(agent, theirs.span.clock).await;
+    }
     witness(agent, theirs.span.clock).await;
     if batch.digest.is_empty() {
         // The sender deletes its early events after this answer, so they are taken first.
