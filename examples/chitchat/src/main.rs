@@ -1,4 +1,4 @@
-//! Runs an agent on Unix, and prints its members. Ctrl-C stops it, and SIGUSR1 lets it leave for good.
+//! Runs an agent on Unix, and prints its members. Ctrl-C stops it, and SIGUSR1 lets it leave.
 //!
 //! `cargo run -- prod a 127.0.0.1:7001 a.snapshot 127.0.0.1:7002`
 

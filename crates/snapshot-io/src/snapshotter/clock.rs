@@ -37,7 +37,8 @@ impl Snapshotter {
     /// Returns the Lamport clock of user events, which is past each [`Event::User`] of this run and of the file.
     ///
     /// Give its time to the events that you send, or other agents take them for old ones. The file gets only the times
-    /// that you record, because [`is_old_event`](Self::is_old_event) must not cover an unhandled event.
+    /// that you record, because [`is_old_event`](Self::is_old_event) must not cover an unhandled event. So after a restart,
+    /// the clock continues after the last recorded time, and not after the last used one.
     #[must_use]
     pub fn event_clock(&self) -> Arc<LamportClock> {
         Arc::clone(&self.0.clocks.event)

@@ -219,6 +219,19 @@ fn an_agent_leaves_its_cluster_even_without_a_disk() {
 }
 
 #[test]
+fn an_agent_can_refuse_each_start_after_a_leave() {
+    let (_dir, path) = temporary("serf.snapshot");
+    assert!(!leave::has_left(&path).unwrap());
+    Options::new().open(&path).unwrap().0.record_alive("web-2", "10.0.0.2:7946").unwrap();
+    assert!(!leave::has_left(&path).unwrap());
+    leave::leave(Options::new().open(&path).unwrap().0, || {}).unwrap();
+    assert!(leave::has_left(&path).unwrap());
+    // A crash has torn the next line.
+    fs::write(&path, fs::read_to_string(&path).unwrap() + "clock: ").unwrap();
+    assert!(leave::has_left(&path).unwrap());
+}
+
+#[test]
 fn the_agent_continues_when_the_disk_is_full() {
     let disk = SimStorage::new();
     let (log, _) = Options::new().storage(disk.clone()).open("/serf.snapshot").unwrap();
