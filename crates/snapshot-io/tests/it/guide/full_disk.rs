@@ -56,9 +56,9 @@ impl Engine {
     fn start(_: Arc<LamportClock>) -> (Self, mpsc::Receiver<Heard>) {
         let ((disk, gate), case) = (&*DISK, child::given().unwrap());
         if case == "hanging" {
-            gate.shut()
+            gate.shut();
         } else {
-            disk.limit_space(Some(0))
+            disk.limit_space(Some(0));
         }
         let (sender, events) = mpsc::channel();
         let users = (1..=events_of(&case)).map(Heard::User);
