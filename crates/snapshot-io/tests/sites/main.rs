@@ -4,7 +4,6 @@
 #![cfg(target_os = "linux")]
 #![forbid(unsafe_code)]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails, also in its helpers")]
-#![expect(clippy::print_stdout, reason = "the time is in PERFORMANCE")]
 
 #[path = "../../examples/foca.rs"]
 #[expect(dead_code, reason = "its `main` is for `cargo run`")]
