@@ -82,6 +82,8 @@ fn the_snapshot_of_a_running_agent_is_refused() {
     let Some(case) = Case::begin() else { return };
     let path = case.path("n1.snap");
     let agent = case.start("n1", &path, None);
+    // An empty file is already compact, so nothing would be refused.
+    case.wait("the agent writes its first line", || fs::metadata(&path).unwrap().len() > 0);
     let inode = fs::metadata(&path).unwrap().ino();
     let rpc = agent.rpc();
     for arguments in [&["compact", "--yes"][..], &["record"], &["record", "--serf-rpc", &rpc]] {
