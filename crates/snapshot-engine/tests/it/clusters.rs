@@ -230,7 +230,7 @@ fn each_limit_of_the_guide_can_keep_racks_apart_unless_they_have_seeds() {
 
 fn settings() -> impl Strategy<Value = Settings> {
     let Settings { retention, max_failed, .. } = Settings::default();
-    let retention = select(vec![retention, retention, HOUR, 10 * MINUTE]);
+    let retention = select(vec![retention, retention, retention, HOUR, 10 * MINUTE]);
     let max_failed = prop_oneof![9 => Just(max_failed), 1 => 1..8_usize];
     let (agents, seeds) = (prop_oneof![1 => 1..4_usize, 9 => 4..7_usize], select(&[0, 0, 0, 1, 3]));
     let own_name = select(&[(true, true), (false, true), (true, false)]);
