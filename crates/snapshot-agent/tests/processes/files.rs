@@ -65,16 +65,18 @@ fn the_snapshot_of_another_cluster_is_set_aside_on_request() {
     fixture.close("");
 }
 
-#[test]
-fn a_full_disk_affects_neither_the_agent_nor_its_cluster() {
-    const CASE: &str = "full";
-    let mut fixture = Fixture::new(CASE, 3);
-    let disk = match Disk::new(fixture.dir.path(), "64k") {
-        Ok(disk) => disk,
-        Err(why) => return skip(CASE, &why),
-    };
+/// Puts the snapshot of the third agent on a small disk. Returns `None` if the case is skipped.
+fn small_disk(fixture: &mut Fixture, case: &str) -> Option<Disk> {
+    let disk = Disk::new(fixture.dir.path(), "64k").inspect_err(|why| skip(case, why)).ok()?;
     fixture.cluster.nodes[2].prefix = disk.namespace.prefix();
     fixture.cluster.nodes[2].snapshot = disk.at.join("n2.snap");
+    Some(disk)
+}
+
+#[test]
+fn a_full_disk_affects_neither_the_agent_nor_its_cluster() {
+    let mut fixture = Fixture::new("full", 3);
+    let Some(disk) = small_disk(&mut fixture, "full") else { return };
     fixture.found();
     fixture.send_from_all();
     let http = fixture.cluster.nodes[2].http.unwrap();
@@ -94,14 +96,8 @@ fn a_full_disk_affects_neither_the_agent_nor_its_cluster() {
 
 #[test]
 fn an_agent_starts_for_the_first_time_on_a_full_disk() {
-    const CASE: &str = "full-start";
-    let mut fixture = Fixture::new(CASE, 3);
-    let disk = match Disk::new(fixture.dir.path(), "64k") {
-        Ok(disk) => disk,
-        Err(why) => return skip(CASE, &why),
-    };
-    fixture.cluster.nodes[2].prefix = disk.namespace.prefix();
-    fixture.cluster.nodes[2].snapshot = disk.at.join("n2.snap");
+    let mut fixture = Fixture::new("full-start", 3);
+    let Some(disk) = small_disk(&mut fixture, "full-start") else { return };
     disk.fill();
     fixture.found();
     fixture.send_from_all();
