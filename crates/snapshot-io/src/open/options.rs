@@ -233,15 +233,15 @@ impl Options {
     /// The path names a file, even if it ends with `/`. The directory of that file must exist. In a container, mount that
     /// directory, and not the file.
     ///
-    /// When this returns, a file that was created or adopted is durable, including its name, unless the disk is full. For a sealed file that it
-    /// continues, this method waits for no sync: the writer thread syncs that file and its directory. That thread
+    /// When this returns, a file that was created or adopted is durable, including its name, unless the disk is full.
+    /// For a sealed file that it continues, this method waits for no sync: the writer thread syncs that file and its directory. That thread
     /// immediately rewrites a file that is not completely sealed. If that drops comments or invalid lines, the file is
     /// [kept](Recovery::kept_aside) first, so a mistyped path loses no text.
     ///
     /// It logs findings, a kept file and a bad health, and waits at most 100 ms for the logger.
     ///
-    /// On a full disk, and for an existing snapshot on a read-only one, it succeeds with a bad [`Health`]. The file is written once the disk
-    /// allows, unless another snapshotter holds the lock or has [written](crate::Cause::Superseded) by then.
+    /// On a full disk, and for an existing snapshot on a read-only one, it succeeds with a bad [`Health`]. The file is written
+    /// once the disk allows, unless another snapshotter holds the lock or has [written](crate::Cause::Superseded) by then.
     ///
     /// If another program, such as a file server, has a lease on the file, this waits up to a second for it to end.
     ///
@@ -249,8 +249,8 @@ impl Options {
     ///
     /// # Errors
     /// [`OpenError`]. A read error never counts as the end of the file. It is also an error if a missing file cannot be
-    /// created for another cause than a full disk, or if a file that is set aside or of a newer format cannot be [kept aside](Recovery::kept_aside), as on a
-    /// read-only disk.
+    /// created although the disk has space, or if a file that is set aside or of a newer format cannot be
+    /// [kept aside](Recovery::kept_aside), as on a read-only disk.
     #[doc(alias = "NewSnapshotter")]
     pub fn open(self, path: impl AsRef<Path>) -> Result<(Snapshotter, Recovery), OpenError> {
         let opened = open::open(&self, path.as_ref(), time::wall())?;
