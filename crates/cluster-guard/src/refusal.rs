@@ -127,9 +127,9 @@ pub enum Reason {
     /// The agent may no longer be a Raft peer, and the node is no server of its datacenter or region. Only such a server
     /// can show that the agent was not [left out](Self::LeftOut).
     NoWitness,
-    /// The node is a client that sees no server and has lost its snapshot, so it may have been moved.
+    /// The node is a client that sees no server and has no clock in its snapshot, so it may have been moved.
     Blank,
-    /// The node is a client that sees no server, and the guard or its agent was stopped when it went missing.
+    /// The node is a client that sees no server, and the guard or its agent, a client, was stopped when it went missing.
     Unwatched,
     /// The agent is a client without a server. The servers there have no leader, and the others have run on without them.
     Outlived {
@@ -277,7 +277,7 @@ impl fmt::Display for Reason {
                 "{} has no leader, and may have been removed, because the other servers have run on without it; the guard waits for one of them",
                 Shown(server)
             ),
-            Self::Blank => f.write_str("it is a client without a server, and seems to have lost its snapshot, so it may have been moved"),
+            Self::Blank => f.write_str("it is a client without a server, and was killed before its snapshot had a clock, or seems to have lost its snapshot, so it may have been moved"),
             Self::Unwatched => f.write_str("it is a client without a server, and went missing while this guard or its agent was stopped, so it may have been moved"),
             Self::RaftUnknown { server, why } => {
                 write!(f, "a split cannot be ruled out, because the Raft peers of {} are unknown: {why}", Shown(server))

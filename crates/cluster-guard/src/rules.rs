@@ -41,9 +41,9 @@ pub enum Verdict {
 /// 8. If the agent is a client that sees no server, and has [lost its files](crate::Guard::handle_files) since it saw
 ///    the members there, they list it as alive or failed, and it has its old address.
 ///    If it is a server with new files or without the other servers, and there are only clients, they do not list it as left.
-/// 9. A client of Consul that sees no server has [kept its snapshot](Members::with_clock). A [`Guard`](crate::Guard) also
-///    refuses one that went missing while the guard or its agent was stopped, unless it lists us as failed, or
-///    all servers were down. It accepts a lost snapshot after an outage that has cost its server the snapshot, too.
+/// 9. A client of Consul that sees no server has [kept its snapshot](Members::with_clock). The [`Guard`](crate::Guard)
+///    of a client also refuses one that went missing while the guard or its agent was stopped, unless it lists us as failed.
+///    That of a server accepts a lost snapshot after an outage that has cost the server its snapshot, too.
 /// 10. The agent does not list the node as alive.
 ///
 /// Ids decide what is the same node. In Serf, which has none, names and addresses decide; without encryption that proves

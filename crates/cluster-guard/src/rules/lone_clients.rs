@@ -44,7 +44,7 @@ impl Sides<'_> {
 /// What has happened while a guard or its agent was stopped.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Watch {
-    /// The clients that went missing, until the agent lists them.
+    /// The clients that went missing in a gap of a client, until the agent lists them.
     missed: BTreeSet<Vec<u8>>,
     /// The clients that went missing in an outage that has cost the agent its snapshot, so they may have lost theirs.
     crashed: BTreeSet<Vec<u8>>,
@@ -75,12 +75,10 @@ impl Watch {
 
     /// Notes the clients that may have departed in a gap, given the record that the list has not updated yet.
     ///
-    /// An outage of all servers does not count: no other guard knows more, and the clients need this one.
+    /// A gap of a server counts as an outage of all servers, in which the clients need this guard. Its list cannot tell
+    /// that from its own restart, because servers that boot together meet before their guards ask them.
     pub(crate) fn before_update(&mut self, gap: Gap, list: &OwnList, record: &Record) {
-        let has_colleagues = || record.servers().any(|it| it.is_expected() && it.name != list.name);
-        let was_outage = list.own().is_some_and(|own| own.is_server)
-            && list.members.servers().count() == 1
-            && (gap.was_down || gap.is_snapshot_lost || has_colleagues());
+        let was_outage = list.own().is_some_and(|own| own.is_server);
         if !(gap.was_stopped || gap.was_down || gap.is_snapshot_lost) {
             return;
         }

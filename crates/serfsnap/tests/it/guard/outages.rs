@@ -100,6 +100,7 @@ const TABLE: &[Scenario] = &[
     row("other_region",          NOMADS,    [3, 0], Encrypted, Serves,      servers::other_region),
     row("one_replaced",          &[Consul], [3, 1], Full,      Serves,      |site| clients::replaced(site, 1)),
     row("two_replaced",          &[Consul], [3, 1], Full,      Serves,      |site| clients::replaced(site, 2)),
+    row("power_cut",             &[Consul], [3, 1], Encrypted, Serves,      clients::power_cut),
     row("dns_name",              &[Consul], [3, 1], Full,      RefusesSeed, clients::dns_name),
     row("dns_name_trusted",      &[Consul], [3, 1], Full,      Serves,      clients::dns_name_trusted),
     row("restart_rejoining",     &[Consul], [1, 1], Full,      Serves,      |site| clients::restart(site, true)),
@@ -115,7 +116,8 @@ const TABLE: &[Scenario] = &[
 ];
 
 /// The cells of `cargo test`.
-const FEW: [&str; 22] = [
+const FEW: [&str; 23] = [
+    "consul-power_cut-guard",
     "consul-left_out_http-guard",
     "consul-left_out-guard",
     "consul-disk_copy-guard",

@@ -13,7 +13,7 @@ enum Step {
     GuardRestart,
 }
 
-/// Returns whether the guard of `s1` joins `c7`, and checks that it prints the command if not.
+/// Returns whether the guard of the first node joins `c7`, and checks that it prints the command if not.
 #[track_caller]
 fn fetches(steps: &[Step], there: &'static str, clock: Option<u64>) -> bool {
     let Step::List(first) = steps[0] else { panic!("the cluster must be known") };
@@ -37,29 +37,41 @@ fn fetches(steps: &[Step], there: &'static str, clock: Option<u64>) -> bool {
         notice.contains("so it may have been moved")
             && notice.contains("`consul join 10.0.0.7:8301`")
     };
-    assert_eq!(bench.notices().iter().any(is_advice), !has_joined);
+    assert_eq!(bench.notices().iter().any(is_advice), !has_joined, "{:?}", bench.notices());
     has_joined
 }
 
 #[test]
-fn a_lone_client_that_went_missing_unseen_is_not_fetched() {
+fn a_server_fetches_an_intact_client_after_an_outage_in_any_order_of_boots() {
     use Step::{AgentDown, GuardRestart, List};
-    let (whole, failed, without) = (List("s1 s2 c7"), List("s1 s2 c7:failed"), List("s1 s2"));
+    for gap in [GuardRestart, AgentDown] {
+        for steps in [
+            &[List("s1 s2 c7"), gap, List("s1"), List("s1 s2")][..],
+            &[List("s1 s2 c7"), gap, List("s1 s2")],
+            &[List("s1 s2 c7"), List("s1 s2 c7:failed"), gap, List("s1 s2")],
+            &[List("s1 c7"), gap, List("s1")],
+        ] {
+            assert!(fetches(steps, "c7", Some(9)));
+            assert!(!fetches(steps, "c7", Some(1)));
+        }
+    }
+}
+
+#[test]
+fn a_client_does_not_fetch_a_lone_client_that_went_missing_unseen() {
+    use Step::{AgentDown, GuardRestart, List};
+    let (whole, failed, without) = (List("c6 s2 c7"), List("c6 c7:failed"), List("c6"));
     for gap in [GuardRestart, AgentDown] {
         assert!(!fetches(&[whole, gap, without], "c7", Some(9)));
-        assert!(!fetches(&[whole, gap, without], "c7 s1#9:failed", None), "another s1");
+        assert!(!fetches(&[whole, gap, without], "c7 s2#9:failed", None), "another s2");
         // It was only cut off, or the agent has seen it fail, or it has a server.
         assert!(fetches(&[whole, gap, without], "c7 s2#:failed", Some(9)));
         assert!(fetches(&[whole, gap, failed, without], "c7", Some(9)));
         assert!(fetches(&[whole, gap, without], "c7 s2", Some(9)));
-        // All servers were down.
-        assert!(fetches(&[whole, gap, List("s1"), without], "c7", Some(9)));
     }
     assert!(fetches(&[whole, without], "c7", Some(9)));
     assert!(fetches(&[whole, failed, AgentDown, without], "c7", Some(9)));
     assert!(!fetches(&[whole, failed, GuardRestart, without], "c7", Some(9)));
-    assert!(fetches(&[List("s1 c7"), AgentDown, List("s1")], "c7", Some(9)));
-    assert!(!fetches(&[List("s1 c7"), GuardRestart, List("s1")], "c7", Some(9)));
 }
 
 #[test]

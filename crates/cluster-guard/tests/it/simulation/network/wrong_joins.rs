@@ -110,12 +110,12 @@ impl Network {
         });
         let has_servers = servers().next().is_some();
         let is_unprovable = !reaches_leader && servers().all(|server| server.leader.is_none());
-        // After a failure that the guard has seen, or an outage of all servers, an innocent client answers the same.
-        // Only the loss of the guard's own snapshot in that outage explains that the client has none.
+        // After a failure that the guard has seen, or any gap of a server, an innocent client answers the same.
+        // Only the loss of the guard's own snapshot in an outage explains that the client has none.
         let is_loss_shared = |seen: &Seen| seen.alive < own.disk.changed.min(own.was_only_server);
         let looks_crashed = (self.hosts[target].disk.snapshot.names_others
             || seen.is_some_and(is_loss_shared))
-            && seen.is_some_and(|seen| seen.alive < seen.failed.max(own.was_only_server));
+            && (own.is_server || seen.is_some_and(|seen| seen.alive < seen.failed));
         let has_missed_leave =
             |at| own.seen.get(&host).is_none_or(|seen| seen.left + LEAVE_BEFORE_MOVE < at);
         let is_dialled =

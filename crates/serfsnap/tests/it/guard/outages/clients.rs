@@ -49,6 +49,31 @@ pub(super) fn cut_off(site: &mut Site) -> Option<Duration> {
     site.client_serves(Instant::now())
 }
 
+/// All machines lose their power. The servers meet before their guards start, and the client boots before its network.
+pub(super) fn power_cut(site: &mut Site) -> Option<Duration> {
+    form_in_two_networks(site, &["c1"])?;
+    wait_until("the snapshot of the client has a clock", || {
+        site.cluster["s1"].ask("PUT", "/v1/event/fire/flush");
+        let snapshot = fs::read_to_string(site.cluster["c1"].snapshot(Pool::Lan)).unwrap();
+        snapshot
+            .lines()
+            .any(|line| line.starts_with("clock: ") && line != "clock: 0" && line != "clock: 1")
+    });
+    site.power_off(&["s1", "s2", "s3", "c1"]);
+    site.network.as_ref()?.set_links("down");
+    site.start_agents(&ALL);
+    site.cluster.connect(&ALL);
+    for name in ALL {
+        site.start_guard(name);
+        site.cluster[name].daemon().wait_for_rejoins(2);
+    }
+    site.start_agents(&["c1"]);
+    site.cluster["c1"].daemon().wait_for_rejoins(1);
+    site.network.as_ref()?.set_links("up");
+    site.enter("s1");
+    site.client_serves(Instant::now())
+}
+
 /// Replaces some servers one by one. The server `stays` is not among them.
 fn replace(site: &mut Site, old: &[&str], stays: &str) {
     for (old, new) in old.iter().zip(NEW) {
