@@ -108,7 +108,7 @@ pub(crate) fn poisoned(
     rules: Rules,
     reading: &Reading,
 ) -> Option<Fault> {
-    let highest = rules.policy().max_clock;
+    let highest = rules.reader.max_clock();
     let report = &reading.report;
     let (clock, kept, ignored) = Clock::ALL
         .map(|clock| {

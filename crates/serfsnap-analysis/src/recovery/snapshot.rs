@@ -8,7 +8,7 @@ use std::path::Path;
 use cluster_recovery::{Facts, Gossip, Log, Node, host_of};
 use serfsnap_files::hash_seed::random_seed;
 use serfsnap_files::snapshot::file_type;
-use serfsnap_files::snapshot::rules::policy;
+use serfsnap_files::snapshot::rules::{Reader, policy};
 use serfsnap_files::snapshot::self_records::{LogOwner, MAX_BYTES};
 use serfsnap_files::snapshot::size;
 use snapshot_engine::{Mode, Replay, State};
@@ -78,7 +78,7 @@ fn read_text(
     }
     let clocks = state.clocks();
     let highest = clocks.clock.max(clocks.event_clock).max(clocks.query_clock);
-    let is_poisoned = highest > policy(false).max_clock;
+    let is_poisoned = highest > Reader::Consul.max_clock();
     let owner_by_raft = gossip.owner.as_ref().and_then(|first| owner_by_raft(&head, facts, first));
     let is_whole = facts.is_server && head.len() <= MAX_BYTES;
     let order = is_whole.then(|| Order::of(&head, gossip.owner.as_ref())).flatten();

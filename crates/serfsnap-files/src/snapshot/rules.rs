@@ -1,12 +1,15 @@
 //! The rules by which a file is read.
 
-use snapshot_engine::{Mode, Policy};
+use snapshot_engine::{LamportTime, Mode, Policy};
 
 /// Both settings of an agent's `rejoin_after_leave`: without it, and with it.
 ///
 /// A file does not show which one its agent has. After a `leave` line they recover different nodes, so whatever edits
 /// a file must consider both.
 pub const REJOIN_SETTINGS: [bool; 2] = [false, true];
+
+/// The highest time that an agent can reach if it counts its events: nine years of a million events a second.
+const MAX_COUNTED: LamportTime = LamportTime(1 << 48);
 
 /// The rules by which a file is read.
 #[derive(Clone, Copy, Debug, Default)]
@@ -46,6 +49,14 @@ impl Reader {
         match self {
             Self::Ours => Mode::Hardened,
             Self::Serf | Self::Consul | Self::Nomad => Mode::Serf,
+        }
+    }
+
+    /// Returns the highest time that is not poisoned. A program that embeds a library may use the date as its clock.
+    pub fn max_clock(self) -> LamportTime {
+        match self {
+            Self::Ours | Self::Serf => Policy::default().max_clock,
+            Self::Consul | Self::Nomad => MAX_COUNTED,
         }
     }
 

@@ -29,7 +29,7 @@ use serfsnap_files::output::stdio::Out;
 use serfsnap_files::snapshot::file_argument::FileArgument;
 use serfsnap_files::snapshot::input::Input;
 use serfsnap_files::snapshot::reading::Reading;
-use serfsnap_files::snapshot::rules::{Reader, Rules};
+use serfsnap_files::snapshot::rules::Rules;
 use snapshot_engine::{Finding, State};
 use snapshot_format::{Addr, UnixMillis};
 
@@ -213,10 +213,7 @@ fn inspection<'a>(
     answers: Option<&'a Answers>,
     diagnosis: &'a dyn Fn() -> &'a Diagnosis,
 ) -> Inspection<'a> {
-    // A release promises that this lists Nomad's nodes from before a leave. The diagnosis does not assume that.
-    let rejoin_after_leave = rules.rejoin_after_leave.unwrap_or(rules.reader == Reader::Nomad);
-    let Reading { state, report, rejoining, .. } = reading;
-    let state = rejoining.as_ref().filter(|_| rejoin_after_leave).unwrap_or(state);
+    let Reading { state, report, .. } = reading;
     let nodes = Nodes { state, answers };
     let clocks = state.clocks();
     Inspection {
@@ -227,7 +224,7 @@ fn inspection<'a>(
         sealed: report.is_sealed(),
         verdict: report.verdict().as_str(),
         r#as: rules.reader.as_str(),
-        rejoin_after_leave,
+        rejoin_after_leave: rules.rejoins(),
         clock: clocks.clock.0,
         event_clock: clocks.event_clock.0,
         query_clock: clocks.query_clock.0,

@@ -5,13 +5,14 @@ use std::ffi::OsString;
 
 use clap::ArgGroup;
 use ipnet::IpNet;
+use serde_json::Value;
 use serfsnap_files::address;
 use serfsnap_files::address::Networks;
 use serfsnap_files::failure::{Failure, Outcome};
 use serfsnap_files::lists::list::List;
 use serfsnap_files::lists::names::{Nodes, Selection, refuse_doubts};
 use serfsnap_files::lists::yaml;
-use serfsnap_files::output::escape::count;
+use serfsnap_files::output::escape::{count, shown_name};
 use serfsnap_files::snapshot::rules::REJOIN_SETTINGS;
 use snapshot_engine::{Document, State};
 use snapshot_format::{Addr, Name, Record};
@@ -66,7 +67,7 @@ pub(crate) struct Args {
     /// input
     ///
     /// The list is refused if an entry that matches no node is not a plain name, or contains or resembles a node that
-    /// would be removed.
+    /// would be removed. The list of `serfsnap members` is refused, because it lacks the nodes that are down.
     #[arg(long, value_name = "LIST")]
     keep_names: Option<OsString>,
 
@@ -142,6 +143,16 @@ impl Prune<'_> {
         all: &[(Name<'_>, Addr<'_>)],
     ) -> Result<Selection, String> {
         let kept = Selection::of_list(list, nodes)?;
+        let mut names = all.iter().map(|(name, _)| name.as_bytes());
+        if let Some(name) = names.find(|name| !kept.names.contains(*name))
+            && is_of_members_command(list)
+        {
+            return Err(format!(
+                "this list of `serfsnap members` lacks the nodes that are down, and {} would be removed; use the output \
+                 of `consul members`, `nomad server members` or `serf members`, which has the failed members",
+                shown_name(name)
+            ));
+        }
         if self.args.trust_list {
             return Ok(kept);
         }
@@ -207,6 +218,23 @@ impl Choice<'_> {
         }
         warnings
     }
+}
+
+/// Returns whether a list has the titles or the fields with which `serfsnap members` prints it.
+fn is_of_members_command(list: &List) -> bool {
+    let is_agent =
+        |agent: &Value| ["addr", "members", "error"].iter().all(|key| agent.get(key).is_some());
+    if let Ok(Some(documents)) = list.json() {
+        return documents.iter().any(|it| is_agent(it) || is_agent(&it["agents"][0]));
+    }
+    list.rows().any(|(_, row)| {
+        let text = String::from_utf8_lossy(row);
+        let titles: Vec<_> = text.split_whitespace().take(6).collect();
+        matches!(
+            titles[..],
+            ["Name", "Address", "Status"] | ["Name", "Address", "Status", "ID", "DC"]
+        )
+    })
 }
 
 fn unknown_names(selection: &Selection, document: &Document) -> Vec<String> {

@@ -42,18 +42,26 @@ fn every_option_for_a_member_list_takes_the_output() {
 }
 
 #[test]
-fn prune_keeps_the_nodes_in_the_output() {
+fn prune_removes_no_node_that_the_output_lacks() {
     let addr = start(recorded("serf.bin")).to_string();
-    let list = run(["members", &addr]).stdout;
     let (_directory, path) = temporary("s1.snap");
+    let prune = |list: &[u8]| {
+        run_with_input(serfsnap().args(["prune", "--yes", "--keep-names", "-"]).arg(&path), list)
+    };
     let nodes = BOTH.map(|node| format!("alive: {node}\n")).concat();
-    fs::write(&path, nodes + "alive: old 10.0.0.9:17946\n").unwrap();
-    let mut prune = serfsnap();
-    prune.args(["prune", "--yes", "--keep-names", "-"]).arg(&path);
-    let output = run_with_input(&mut prune, &list);
-    assert_code(&output, 0);
-    assert!(!stdout(&output).contains("no node is called"), "{}", stdout(&output));
-    assert_eq!(alive(&path), BOTH);
+    for flags in [&[][..], &[addr.as_str()], &["--format", "json"], &["--format", "jsonl"]] {
+        let list = stdout(&serfsnap().args(["members", &addr]).args(flags).output().unwrap());
+        // A terminal shows no tabs, and Windows saves other line ends.
+        for list in [list.replace('\t', ""), list.replace('\n', "\r\n"), list] {
+            fs::write(&path, format!("{nodes}alive: down 10.0.0.9:17946\n")).unwrap();
+            let output = prune(list.as_bytes());
+            assert_code(&output, 2);
+            assert!(stderr(&output).contains("`serf members`, which has the failed"), "{output:?}");
+            assert_eq!(alive(&path).len(), 3);
+        }
+    }
+    fs::write(&path, nodes).unwrap();
+    assert_code(&prune(&run(["members", &addr]).stdout), 0);
 }
 
 #[test]

@@ -53,7 +53,7 @@ fn tables(out: &mut Out, answers: &[Answer<'_>]) -> io::Result<()> {
 }
 
 fn table(out: &mut Out, members: &[Member]) -> io::Result<()> {
-    // In a file, a tab after the names lets `prune --keep-names` find them. All rows have it in the same column.
+    // In a file, a tab after the names lets a reader find those with spaces. All rows have it in the same column.
     let (tab, addr) = if out.width.is_none() { ("\t", "\tAddress") } else { ("", "Address") };
     // The titles are those of `nomad server members`, which are recognised in member lists.
     let titles = [Column::elastic("Name"), Column::left(addr), Column::left("Status")];

@@ -57,3 +57,19 @@ fn check_and_repair_keep_times_up_to_2_to_the_63() {
     let found = inspect(&path, &[]).unwrap();
     assert_eq!([&found["event_clock"], &found["query_clock"]], [time, most]);
 }
+
+#[test]
+fn an_agent_that_counts_its_events_reaches_no_time_above_2_to_the_48() {
+    let (_directory, path) = temporary("a");
+    let run = |line: &str| serfsnap().args(line.split(' ')).arg(&path).output().unwrap();
+    for agent in ["consul", "nomad"] {
+        for (time, code) in [(1_u64 << 48, 0), ((1 << 48) + 1, 1), (1 << 62, 1)] {
+            fs::write(&path, format!("{HEALTHY}event-clock: {time}\n")).unwrap();
+            let output = run(&format!("check --as {agent}"));
+            assert_code(&output, code);
+            assert_eq!(stdout(&output).contains("set-clock --event-clock N"), code == 1);
+        }
+        assert_code(&run(&format!("{SET_CLOCK} --yes --assume-stopped")), 0);
+        assert_code(&run(&format!("check --as {agent}")), 0);
+    }
+}
