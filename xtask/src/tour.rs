@@ -252,7 +252,7 @@ mod tests {
     fn timestamps_are_replaced() {
         let check = |text, expect| assert_eq!(without_times(text), expect);
         check("", "");
-        check("001-20251123T030320Z/undo.sh", "001-YYYYMMDDThhmmssZ/undo.sh");
+        check("001-20251123T030320Z/lock", "001-YYYYMMDDThhmmssZ/lock");
         check("at 2025-11-23T03:03:20Z.", "at YYYY-MM-DDThh:mm:ssZ.");
         check("é 2025-11-23T03:03:20", "é 2025-11-23T03:03:20");
         check("x2025-11-23T03:03:2Z", "x2025-11-23T03:03:2Z");

@@ -15,8 +15,8 @@ pub use self::file_access::{ClientState, Owners, ReadOnly, Unusable};
 pub use self::gossip::{AppliedMap, GossipDetails};
 pub use self::keys::{KeysInRaft, Keystore, OutsideKeyring};
 pub use self::raft::{
-    Ballot, Emptied, Entries, Hole, LostHeader, Oversized, RaftDetails, Reading, Restart, Snapshot,
-    TermHead, WalFaults,
+    Ballot, Emptied, Entries, Head, Hole, LostHeader, Oversized, RaftDetails, Reading, Restart,
+    Snapshot, TermHead, WalFaults,
 };
 use crate::facts::is_default;
 

@@ -48,7 +48,7 @@ pub mod read;
 
 pub use crate::details::{
     AppliedMap, Ballot, ClientState, ConfigDetails, ConfigFiles, Details, Emptied, Entries,
-    GossipDetails, Hole, KeysInRaft, Keystore, LostHeader, OutsideKeyring, Oversized, Owners,
+    GossipDetails, Head, Hole, KeysInRaft, Keystore, LostHeader, OutsideKeyring, Oversized, Owners,
     RaftDetails, ReadOnly, Reading, Restart, Snapshot, TermHead, UnreadConfig, Unusable, WalFaults,
 };
 pub use crate::empty_log::empty_log;

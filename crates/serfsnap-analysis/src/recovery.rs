@@ -8,6 +8,7 @@ mod argument_checks;
 mod arrivals;
 pub mod case;
 mod earlier_maps;
+mod facts_age;
 pub mod gather;
 pub mod input_summary;
 mod interruption;

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek};
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 use cluster_recovery::read::{Content, Disk, FileKind, Files};
 
@@ -100,6 +101,11 @@ pub fn size_bytes(path: &Path) -> u64 {
         Some(Member::Snapshot(stored) | Member::State(stored)) => stored.len(),
         _ => path.metadata().map_or(0, |metadata| metadata.len()),
     }
+}
+
+/// Returns the Unix time at which a file on the disk was last written, if it is known.
+pub fn modified_seconds(path: &Path) -> Option<u64> {
+    Some(path.metadata().ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?.as_secs())
 }
 
 /// Explains why a path cannot be read.

@@ -39,7 +39,7 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "SERVER", value_delimiter = ',')]
     lost: Vec<String>,
 
-    /// Agree to lose all writes after this entry of Raft, if no intact log has them; `doctor` names it
+    /// Agree to lose all writes after this entry of Raft, if no given log has them; `doctor` names it
     #[arg(long, value_name = "ENTRY")]
     back_to: Option<u64>,
 

@@ -57,11 +57,11 @@ pub struct ConfigFiles {
     pub read: Vec<String>,
     /// The absolute paths of the files and folders that the operator has named. Without any, the files are a guess.
     pub arguments: Vec<String>,
-    /// The path, line and fault of each file beside them that the agent would refuse, and that it may not load.
+    /// The path, line and fault of each other file on the machine that is faulty, and that the agent may load.
     pub left_out: Vec<String>,
     /// The files of another configuration for the same directory, which sets another datacenter or region.
     pub rival: Vec<String>,
-    /// Whether the files are a guess, and set neither `data_dir` nor the agent's role, as services do not.
+    /// Whether the files have no setting, or are a guess and set neither `data_dir` nor the agent's role, as services do not.
     ///
     /// The agent's own settings are then in flags or other files, so a missing setting does not mean its default.
     pub is_fragment: bool,

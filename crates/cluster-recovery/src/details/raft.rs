@@ -206,6 +206,9 @@ pub struct Oversized {
     pub size_bytes: u64,
     /// The end of its last page.
     pub used_bytes: u64,
+    /// Its beginning with both headers, which each write changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub head: Option<Head>,
 }
 
 impl Oversized {
@@ -246,4 +249,24 @@ pub struct Hole {
     pub kept_bytes: u64,
     /// The size of the file.
     pub size_bytes: u64,
+    /// Its beginning with the place of the next write.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub head: Option<Head>,
+}
+
+/// The beginning of a file. A command that cuts the file compares it first, so that it never erases later writes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Head {
+    /// Its length.
+    pub len_bytes: u64,
+    /// The first 32 bits of its SHA-256.
+    pub sum: u32,
+}
+
+impl Head {
+    /// Returns a command that fails unless the file still has this beginning.
+    pub(crate) fn check(self, file: &str) -> String {
+        format!("head -c {} {file} | sha256sum | grep '^{:08x}'", self.len_bytes, self.sum)
+    }
 }

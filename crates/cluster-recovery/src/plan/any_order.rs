@@ -138,7 +138,7 @@ fn explain(draft: &mut Draft<'_>, newest: &Log, absent: &[&Server]) {
         let (its, it) = if absent.len() == 1 { ("its", "it") } else { ("their", "they") };
         draft.plan.warnings.push(format!(
             "{} must stay off until {its} raft folder and {its} node-id are gone, or {it} can erase newer writes",
-            lost::described(&absent)
+            lost::described(draft, &absent)
         ));
     }
     if draft.agents.iter().any(Agent::lacks_log) {

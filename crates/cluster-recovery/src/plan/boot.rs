@@ -2,10 +2,11 @@
 //!
 //! Machines boot in any order, and nobody waits for a write in between. So such a plan gives way to the one for
 //! [any order](super::any_order). If only the operator knows whether data was lost, the order stays: after a plain
-//! crash, no log must change.
+//! crash, no log must change. A lost voter counts as one with an empty log, because a rebuilt machine at its address
+//! answers in its place.
 
 use super::draft::Draft;
-use super::lost::{self, Lost};
+use super::lost::Lost;
 use super::{Action, Cause, Kind, Plan, Question, Refusal, Restored, Step, Turn, order, restored};
 use crate::facts::Product;
 
@@ -19,10 +20,7 @@ pub(super) struct Danger {
 
 impl Danger {
     pub(super) fn of(draft: &Draft<'_>, lost: &Lost) -> Option<Self> {
-        let mut gone = draft.ever_known();
-        gone.retain(|server| lost.ids.contains(&server.id) && !lost::has_agent(draft, server));
-        let gone: Vec<_> = gone.iter().map(|server| server.id.as_str()).collect();
-        let winner = order::stale_winner(draft, &gone)?;
+        let winner = order::stale_winner(draft)?;
         let newest = draft.newest().filter(|_| draft.plan.restored != Some(Restored::Ask))?;
         let sets_aside = draft.agents.iter().any(|agent| agent.is_discarded);
         // A wrong id in a configuration says nothing about the files.

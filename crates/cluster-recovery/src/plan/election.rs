@@ -40,7 +40,7 @@ pub(super) fn decide(
     let order = if obstacle.is_none() { order::find(draft, has_leader)? } else { None };
     let old_address = order.as_ref().and_then(|_| old_address(draft, newest));
     if let Some(order) = order.filter(|_| old_address.is_none()) {
-        let winner = order::stale_winner(draft, &[]);
+        let winner = order::stale_winner(draft);
         // A voter that was not given has no turn in the plan, but could vote for the stale log.
         let mut voters = draft.logs().into_iter().flat_map(|(_, log)| log.voters());
         draft.plan.missing_start_later = winner.is_some()
@@ -359,7 +359,7 @@ pub(super) fn lacking_votes(draft: &Draft<'_>, newest: &Log) -> Vec<(Kind, Strin
     let needs = format!("Raft needs {} of {} votes", newest.majority(), newest.voters().count());
     let mut reasons = Vec::new();
     if !draft.plan.missing.is_empty() {
-        let lost = lost::described(&draft.plan.missing);
+        let lost = lost::described(draft, &draft.plan.missing);
         reasons.push(match newest.voters().count() {
             1 => format!("Raft has lost its only voter, {lost}"),
             _ => format!("{needs}, but it has lost {lost}"),

@@ -37,7 +37,9 @@ pub(super) fn require_newest(draft: &mut Draft<'_>) -> Result<(), Refusal> {
     let best = draft.agents.iter().filter_map(|agent| agent.stored).map(|log| log.last).max();
     let is_needed = |emptied: &Emptied| emptied.kept > best && Some(emptied.newest) > best;
     let keepers = draft.agents.iter().filter(|agent| kept(agent).is_some());
-    let keepers: Vec<_> = keepers.collect();
+    let mut keepers: Vec<_> = keepers.collect();
+    // An undo must begin with the newest log.
+    keepers.sort_by_key(|agent| std::cmp::Reverse(kept(agent)));
     let ends = keepers
         .iter()
         .filter_map(|agent| Some(format!("{} up to entry {}", agent.title(), kept(agent)?.index)));

@@ -130,7 +130,7 @@ pub(super) fn require_named(draft: &Draft<'_>, lost: &Lost) -> Result<(), Refusa
         "; add the directories, or the output of `serfsnap facts` on those machines, or name with --lost what is gone \
          for good"
     };
-    let text = format!("a leader needs the Raft data of {}{advice}", described(&unnamed));
+    let text = format!("a leader needs the Raft data of {}{advice}", described(draft, &unnamed));
     Err(ask(draft, &unnamed, text))
 }
 
@@ -153,7 +153,7 @@ pub(super) fn require_every_server<'a>(
         "a plan for any start order needs every server that Raft has known, and {} could return with an old log; add \
          the directories, or the output of `serfsnap facts` on those machines, or name with --lost what is gone for \
          good",
-        described(&unnamed)
+        described(draft, &unnamed)
     );
     let refusal = ask(draft, &unnamed, text);
     draft.plan.missing = unnamed;
@@ -199,7 +199,7 @@ pub(super) fn warn_of_lost_writes(draft: &mut Draft<'_>, newest: &Log) {
         draft.plan.warnings.push(format!(
             "writes after entry {} are lost if only {} had them; no file here can show that",
             newest.last.index,
-            described(&unseen)
+            described(draft, &unseen)
         ));
     }
 }
@@ -209,18 +209,25 @@ pub(super) fn missing(draft: &Draft<'_>, voter: &Server) -> Missing {
     Missing { id: voter.id.clone(), address: voter.address.clone(), name }
 }
 
-/// Lists voters for a sentence.
-pub(super) fn described(voters: &[Missing]) -> String {
-    let describe = |voter: &Missing| match &voter.name {
+/// Lists voters for a sentence. A name or an address that may mean another server gives way to the id.
+pub(super) fn described(draft: &Draft<'_>, voters: &[Missing]) -> String {
+    let describe = |voter: &Missing| {
+        let id: String = voter.id.chars().take(MIN_PREFIX).collect();
+        let is_successor = |agent: &Agent<'_>| {
+            let has_name = voter.name.is_some() && agent.name == voter.name;
+            agent.log.is_some()
+                && !agent.has_id(&voter.id)
+                && (has_name || (voter.name.is_none() && agent.is_at(&voter.address)))
+        };
         // The name is that of the node at its address, which two servers can have had.
-        Some(_) if voters.iter().any(|other| other.id != voter.id && other.name == voter.name) => {
-            format!(
-                "the voter {} at {}",
-                voter.id.chars().take(MIN_PREFIX).collect::<String>(),
-                voter.address
-            )
+        let is_shared = voters.iter().any(|other| other.id != voter.id && other.name == voter.name);
+        match &voter.name {
+            _ if draft.agents.iter().any(is_successor) => {
+                format!("the former server with the id {id}")
+            }
+            Some(name) if !is_shared => format!("{name} at {}", voter.address),
+            _ => format!("the voter {id} at {}", voter.address),
         }
-        name => format!("{} at {}", name.as_deref().unwrap_or("the voter"), voter.address),
     };
     let mut names: Vec<_> = voters.iter().map(describe).collect();
     names.sort_unstable();

@@ -39,8 +39,6 @@ struct Voters<'a> {
     aside: &'a Group,
     /// Whether servers without a log run, including machines that replace the voters which were not given.
     has_empty_ones: bool,
-    /// The ids of the voters that were not given, and whose machines are gone.
-    gone: &'a [&'a str],
     /// The servers that run, and so may repeat a stored vote.
     running: &'a Group,
     /// The voters of the first leader. A majority of them has confirmed a write, and left the term of that vote.
@@ -99,11 +97,9 @@ pub(super) fn after_peers_file(draft: &Draft<'_>) -> Result<Order, Refusal> {
 }
 
 /// Returns the newest stale log that could win if every server started at once, also those without a log.
-///
-/// The voters with the ids in `gone` do not start, and no new machine takes their place.
-pub(super) fn stale_winner<'a>(draft: &Draft<'a>, gone: &[&str]) -> Option<&'a Log> {
+pub(super) fn stale_winner<'a>(draft: &Draft<'a>) -> Option<&'a Log> {
     let (stale, all, none) = (draft.stale(), with_logs(draft), Group::new());
-    let voters = Voters { running: &all, gone, ..Voters::all(&stale, &none) };
+    let voters = Voters { running: &all, ..Voters::all(&stale, &none) };
     let winners = stale.iter().filter(|at| can_win(draft, **at, &voters));
     winners.filter_map(|at| draft.agents[*at].log).max_by_key(|log| log.last)
 }
@@ -123,7 +119,6 @@ impl<'a> Voters<'a> {
             behind,
             aside: none,
             has_empty_ones: true,
-            gone: &[],
             running: none,
             writers: none,
             majority: 0,
@@ -211,7 +206,7 @@ fn has_majority(
         let is_vacated = holder.is_none_or(|at| !draft.agents[at].is_at(&voter.address));
         let may_be_there =
             |agent: &Agent<'_>| agent.is_at(&voter.address) || (agent.rpc.is_none() && is_vacated);
-        holder.map_or(voters.has_empty_ones && !voters.gone.contains(&voter.id.as_str()), grants)
+        holder.map_or(voters.has_empty_ones, grants)
             || draft.agents.iter().enumerate().any(|(at, agent)| may_be_there(agent) && grants(at))
     };
     own.voters().filter(gets_vote).count() >= own.majority()

@@ -45,6 +45,11 @@ pub enum Question {
         /// The choice against that snapshot, if the servers have taken other writes since their terms began again.
         give_up: Option<GiveUp>,
     },
+    /// Were the facts collected after their servers last ran? Only the caller knows their age, and so asks this.
+    NewFacts {
+        /// The entry for the answer yes, if their times say no. Otherwise that answer is the choice of any order.
+        back_to: Option<u64>,
+    },
     /// Is the newest log gone? Then the agents with these numbers need an undo, because a recovery has kept their logs.
     KeptLogs(Vec<usize>),
 }

@@ -20,7 +20,7 @@ pub(super) fn explain(draft: &mut Draft<'_>, lost: &Lost, newest: &Log, winner: 
     let trace = evidence(draft, lost, newest, winner).or(hint);
     if !unseen.is_empty() {
         draft.plan.warnings.extend(lost::about_demoted(draft, &unseen));
-        let unseen = lost::described(&unseen);
+        let unseen = lost::described(draft, &unseen);
         draft
             .plan
             .not_checked

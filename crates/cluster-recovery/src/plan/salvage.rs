@@ -126,15 +126,16 @@ pub(super) fn plain_start(draft: &Draft<'_>, index: u64) -> String {
         wal.hole.as_ref().filter(|hole| hole.file.strip_suffix(".wal").is_some_and(is_plain));
     // raft-wal leaves the dropped batches in the file, and revives them if a later end of the log falls on one.
     let how = match hole {
-        Some(Hole { file, kept_bytes, size_bytes }) => {
+        Some(Hole { file, kept_bytes, size_bytes, head: Some(head) }) => {
             let file = server.facts.path(draft.product, &format!("raft/wal/{file}"));
             format!(
-                "make a copy of its data directory, zero the rest of the file there with `truncate -s {kept_bytes} \
-                 {file} && truncate -s {size_bytes} {file} && sync`, and ask again; never repeat that command after a \
-                 start, because it would erase the new writes"
+                "make a copy of its data directory, zero the rest of the file there with `{} && truncate -s \
+                 {kept_bytes} {file} && truncate -s {size_bytes} {file} && sync`, which does nothing once the file has \
+                 changed, and ask again",
+                head.check(&file)
             )
         }
-        None => "run `serfsnap facts` again, and ask again".to_owned(),
+        _ => "run `serfsnap facts` again, and ask again".to_owned(),
     };
     format!(
         "; if {} is the only server, a plain start loses less, because it keeps the entries up to {kept}, but the \
@@ -193,7 +194,11 @@ fn fallback(agent: &Agent<'_>) -> Option<Fallback> {
 }
 
 /// Returns whether the intact logs end at an entry, as they do if the same command has already gone back to it.
+///
+/// The logs of the side that `--lost` leaves may end there, too.
 fn ends_at(draft: &Draft<'_>, index: u64) -> bool {
     let longest = draft.logs().into_iter().map(|(_, log)| log.last.index).max();
-    longest == Some(index) || draft.newest().is_some_and(|newest| newest.last.index == index)
+    let kept = draft.agents.iter().filter(|agent| !lost::is_named(draft, agent));
+    let newest = [draft.newest(), kept.filter_map(|agent| agent.log).max_by_key(|log| log.last)];
+    longest == Some(index) || newest.into_iter().flatten().any(|log| log.last.index == index)
 }

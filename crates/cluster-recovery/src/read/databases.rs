@@ -12,6 +12,8 @@ use crate::facts::{Facts, Product};
 
 /// The maximum number of bytes after the last page of a normal file. BoltDB grows a file by at most 1 GiB.
 const MAX_SPARE_BYTES: u64 = 4 << 30;
+/// The size of the two headers with the largest pages that BoltDB uses.
+const HEADERS_BYTES: u64 = 2 * (64 << 10);
 
 /// Returns the BoltDB file of Raft if it is much larger than its pages.
 pub(super) fn oversized(
@@ -28,9 +30,13 @@ pub(super) fn oversized(
         if size_bytes <= MAX_SPARE_BYTES {
             continue;
         }
-        match Window::new(&*file).and_then(Bolt::open).map(|bolt| bolt.used_bytes()) {
-            Ok(used_bytes) if size_bytes.saturating_sub(used_bytes) > MAX_SPARE_BYTES => {
-                return Ok(Some(Oversized { file: name, size_bytes, used_bytes }));
+        let measure = || {
+            let used_bytes = Bolt::open(Window::new(&*file)?)?.used_bytes();
+            Ok((used_bytes, Some(Window::new(&*file)?.head(HEADERS_BYTES.min(used_bytes))?)))
+        };
+        match measure() {
+            Ok((used_bytes, head)) if size_bytes.saturating_sub(used_bytes) > MAX_SPARE_BYTES => {
+                return Ok(Some(Oversized { file: name, size_bytes, used_bytes, head }));
             }
             Err(Fault::Io(error)) => return Err(at(&path)(error)),
             // The reader of the log reports damage.

@@ -10,6 +10,8 @@ use super::summary::Summary;
 use super::window::{Fault, Window};
 use crate::Position;
 
+/// The number of bytes from the beginning of a hole that show whether the server has written since. It writes there.
+pub(super) const COMPARED_BYTES: u64 = 1 << 20;
 /// The number of bytes that are searched at once.
 const CHUNK_BYTES: u64 = 4096;
 /// The size of the index and the term with which an entry begins, at most.

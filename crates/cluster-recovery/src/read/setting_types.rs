@@ -42,6 +42,9 @@ const OF_NOMAD: &[(Type, &[&str])] = &[
     (Unknown, &["server.bootstrap", "node_id", "server_rejoin_age_max"]),
 ];
 
+/// The number of wrong letters in a mistyped `data_dir`. Both agents exit at an unknown setting, and have none so similar.
+const MAX_SLIPS: usize = 2;
+
 /// The blocks that a file of Nomad may have several times, and whose settings are merged.
 pub(super) const MERGED_BLOCKS: [&str; 2] = ["server", "client"];
 
@@ -76,6 +79,11 @@ impl Decoder {
                     return Err((node.line, format!("`{key}` must be written as a block")));
                 }
                 Some(expected) => self.check_value(node, expected, &key)?,
+                None if prefix.is_empty()
+                    && strsim::osa_distance(&key, "data_dir") <= MAX_SLIPS =>
+                {
+                    return Err((node.line, format!("`{key}` is no setting; write `data_dir`")));
+                }
                 None => {}
             }
         }

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, io};
 
-use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use serde::de::IgnoredAny;
 
 use super::hcl::{self, Document, Node, Value};
@@ -17,10 +16,6 @@ use crate::facts::Product;
 const MAX_STORED_BYTES: usize = 16 << 20;
 /// The memory that a value needs beside its text and its key, at most.
 const OVERHEAD_BYTES: usize = 192;
-/// The settings `data_dir` in a faulty file that are tried, which bounds the time.
-const MAX_DATA_DIRS: usize = 32;
-/// The places in a faulty line that are tried as the end of its path, which bounds the time.
-const MAX_PATH_ENDS: usize = 32;
 /// The block that a later file of Nomad replaces as a whole, in place of merging its settings.
 const REPLACED_BLOCK: &str = "server.raft_logstore";
 const TOO_LARGE: &str = "the file is larger than 1 MiB";
@@ -121,29 +116,6 @@ impl Settings {
         paths.iter().flat_map(|path| setting_files::paths(path).unwrap_or_default()).collect()
     }
 
-    /// Returns each directory that may be the [`data_dir`](Self::data_dir) of a configuration that the agent refuses.
-    ///
-    /// The likeliest one is first. Faults can hide or distort the setting, so each line with its name counts, too.
-    /// A path that does not exist may be misread, and so is no sign that the configuration is that of another agent.
-    #[must_use]
-    pub fn data_dirs_despite_faults(path: &Path) -> Vec<String> {
-        let (mut settings, mut found) = (Self::default(), Vec::new());
-        for (path, bytes) in load(path).into_iter().flatten() {
-            let bytes = match utf16(&bytes) {
-                Some(encoding) => encoding.decode(&bytes).0.into_owned().into_bytes(),
-                None => bytes,
-            };
-            drop(settings.add(&path, &bytes));
-            let text = String::from_utf8_lossy(&bytes);
-            let values = text.lines().flat_map(after_data_dir).take(MAX_DATA_DIRS);
-            found.splice(..0, values.filter_map(directory_at_start));
-        }
-        found.splice(..0, settings.data_dir().filter(|it| Path::new(it).is_dir()).map(Into::into));
-        let mut seen = BTreeSet::new();
-        found.retain(|directory| seen.insert(directory.clone()));
-        found
-    }
-
     /// Adds the content of one more file. Errors name it as `path`.
     ///
     /// # Errors
@@ -151,7 +123,7 @@ impl Settings {
     /// Fails if the content is invalid. The values before the invalid line have been added.
     pub fn add(&mut self, path: &Path, bytes: &[u8]) -> Result<(), SettingsError> {
         let invalid = |(line, cause)| SettingsError::Invalid { path: path.to_owned(), line, cause };
-        if utf16(bytes).is_some() {
+        if is_utf16(bytes) {
             return Err(invalid((1, UTF16)));
         }
         if bytes.len() > MAX_FILE_BYTES {
@@ -299,15 +271,15 @@ impl fmt::Display for Place {
     }
 }
 
-/// Returns the byte order of a file in UTF-16.
-///
-/// Such a file is refused with or without a mark. It is decoded only to learn which agent it would stop.
-fn utf16(bytes: &[u8]) -> Option<&'static Encoding> {
-    match bytes {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, 1..=0x7f, 0, ..] => Some(UTF_16LE),
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..] => Some(UTF_16BE),
-        _ => None,
-    }
+/// Returns whether a file is in UTF-16, with or without a byte order mark.
+fn is_utf16(bytes: &[u8]) -> bool {
+    matches!(
+        bytes,
+        [0xff, 0xfe, ..]
+            | [0xfe, 0xff, ..]
+            | [1..=0x7f, 0, 1..=0x7f, 0, ..]
+            | [0, 1..=0x7f, 0, 1..=0x7f, ..]
+    )
 }
 
 /// Returns the first line with bytes that are not UTF-8.
@@ -328,29 +300,4 @@ fn drop_replaced(nodes: &mut Vec<Node>) {
         name.is_empty() || later.insert(name.clone()) || is_merged
     });
     nodes.reverse();
-}
-
-/// Returns the rest of a line after each `data_dir` that is not in a comment.
-fn after_data_dir(line: &str) -> impl Iterator<Item = &str> {
-    let comment = if line.trim_start().starts_with("//") { Some(0) } else { line.find('#') };
-    let names = line[..comment.unwrap_or(line.len())].match_indices("data_dir");
-    names
-        .filter(|(at, _)| !line[..*at].ends_with(|c: char| c.is_alphanumeric() || c == '_'))
-        .map(|(at, name)| &line[at + name.len()..])
-}
-
-/// Returns the directory at the start of a text, whichever quotes and signs it has or lacks.
-///
-/// A faulty line does not show where the path ends, so this takes the longest one that exists.
-fn directory_at_start(text: &str) -> Option<String> {
-    const QUOTES: &str = "\"'`‘’“”„";
-    let is_sign =
-        |c: char, signs: &str| c.is_whitespace() || QUOTES.contains(c) || signs.contains(c);
-    let value = text.trim_start_matches(|c| is_sign(c, "=:["));
-    let ends = value.match_indices(|c| is_sign(c, "#,;]}")).map(|(end, _)| end);
-    ends.chain([value.len()])
-        .take(MAX_PATH_ENDS)
-        .map(|end| value[..end].replace("\\\"", "\"").replace("\\\\", "\\"))
-        .filter(|path| Path::new(path).is_dir())
-        .last()
 }

@@ -123,8 +123,10 @@ impl Segment {
             if !batch.is_intact && self.may_be_torn(&mut file, &batch)? {
                 if let Some(hole) = hole::find(&mut file, at, index, summary)? {
                     faults.before_hole = Some(index.saturating_sub(1));
-                    let size_bytes = file.file_bytes();
-                    faults.hole = Some(Hole { file: self.file_name(), kept_bytes: at, size_bytes });
+                    let (size_bytes, head) =
+                        (file.file_bytes(), Some(file.head(at + hole::COMPARED_BYTES)?));
+                    faults.hole =
+                        Some(Hole { file: self.file_name(), kept_bytes: at, size_bytes, head });
                     return Err(damaged(hole));
                 }
                 break;

@@ -2,7 +2,10 @@
 
 use std::io;
 
+use ring::digest::{Context, SHA256};
+
 use super::files::Content;
+use crate::Head;
 
 /// The size of the largest value that is read. It is the limit of raft-wal; agents write at most a few MiB.
 const MAX_VALUE_BYTES: u64 = 64 << 20;
@@ -44,6 +47,18 @@ impl<'a> Window<'a> {
             self.load(at, len)?;
         }
         Ok(&self.buffer[self.padding + (at - self.start) as usize..][..len as usize])
+    }
+
+    /// Describes the beginning of the file, up to `max_bytes`.
+    pub(super) fn head(&mut self, max_bytes: u64) -> Result<Head, Fault> {
+        let (len_bytes, mut hash, mut at) =
+            (max_bytes.min(self.file_bytes), Context::new(&SHA256), 0);
+        while at < len_bytes {
+            hash.update(self.bytes(at, MAX_READ_AHEAD_BYTES.min(len_bytes - at))?);
+            at += MAX_READ_AHEAD_BYTES;
+        }
+        let first = hash.finish().as_ref().first_chunk().copied().unwrap_or_default();
+        Ok(Head { len_bytes, sum: u32::from_be_bytes(first) })
     }
 
     #[inline(never)]

@@ -109,10 +109,9 @@ impl World {
         let tried = self.after(plan, &plan.machines()).try_order(first, early, &wanted);
         let tried = tried
             .and_then(|()| if plan.is_any_order { self.try_halves(plan, &wanted) } else { Ok(()) });
-        // Only after a question may a plan rely on its order. A boot starts each machine that was given.
+        // Only after a question may a plan rely on its order. A boot also starts an empty machine for each lost one.
         let tried = tried.and_then(|()| {
-            let given = self.all() & !self.not_given();
-            let booted = if plan.restored == Some(Restored::Ask) { first } else { given };
+            let booted = if plan.restored == Some(Restored::Ask) { first } else { self.all() };
             let after = self.after(plan, &plan.machines());
             after.try_elections(booted, &wanted).map_err(|why| format!("at a boot: {why}"))
         });

@@ -1,7 +1,7 @@
 //! The configuration files of agents.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use cluster_recovery::Product::{Consul, Nomad};
 use cluster_recovery::read::{self, Settings, SettingsError};
@@ -272,57 +272,26 @@ fn a_later_block_for_the_log_store_replaces_that_of_nomad_and_adds_to_that_of_co
 }
 
 #[test]
-fn a_broken_configuration_still_shows_its_directory() {
-    // `@` stands for a folder that has the directories `a` and `expect`.
-    let check = |files: &[&str], expect: Option<&str>| {
-        let [dir, top] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        for name in expect.into_iter().chain(["a"]) {
-            fs::create_dir_all(top.path().join(name)).unwrap();
+fn a_mistyped_data_dir_is_a_fault_and_a_similar_setting_is_none() {
+    for product in [Consul, Nomad] {
+        for key in ["data-dir", "datadir", "dataDir", "data_dri", "date_dir", "data_dirs"] {
+            let refusal = merged(&[&format!("{key} = \"/a\"")]).refusal(product);
+            assert!(refusal.is_some_and(|why| why.ends_with("write `data_dir`")), "{key}");
         }
-        let quoted = serde_json::to_string(top.path()).unwrap();
-        for (number, text) in files.iter().enumerate() {
-            let text = text.replace('@', &quoted[1..quoted.len() - 1]);
-            fs::write(dir.path().join(format!("{number}.hcl")), text).unwrap();
-        }
-        assert!(Settings::read(&[dir.path().into()]).unwrap_err().stops_agent(), "{files:?}");
-        let shown = Settings::data_dirs_despite_faults(dir.path()).first().map(PathBuf::from);
-        assert_eq!(shown, expect.map(|name| top.path().join(name)), "{files:?}");
-    };
-    check(&["data_dir = \"@/a\"\nserver {"], Some("a"));
-    check(&["name = s1", "data_dir = \"@/a\""], Some("a"));
-    check(&["name = s1\n# data_dir = \"@\"\ndata_dir = \"@/a\""], Some("a"));
-    check(&["{\n\"name\": s1,\n  \"data_dir\": \"@/a\",\n}"], Some("a"));
-    check(&["{\"name\": s1, \"data_dir\": \"@/a\", \"region\": \"eu\"}"], Some("a"));
-    check(&["data_dir: '@/a' # b"], Some("a"));
-    let names = ["a", "a#1", "a b", "a'b", "a, b", "a \\\"b\\\"", "a\\\\"];
-    for name in names.into_iter().filter(|name| cfg!(unix) || !name.contains('\\')) {
-        let expect: String = serde_json::from_str(&format!("\"{name}\"")).unwrap();
-        check(&[&format!("name = s1\ndata_dir = \"@/{name}\" # it's \"new\"")], Some(&expect));
-        for (open, close) in [("", ""), ("“", "”"), ("\"", ""), ("'", "'"), ("\"", "\";")] {
-            for comment in ["", " # it's", " # the \"new\" disk", " // was \"@/a\""] {
-                for earlier in ["", "name = s1\n"] {
-                    let text = format!("{earlier}data_dir = {open}@/{name}{close}{comment}\n}}");
-                    check(&[&text], Some(&expect));
-                }
-            }
+        for text in ["ui_dir = \"/a\"", "datacenter = \"a\"", "meta { datadir = \"/a\" }"] {
+            assert_eq!(merged(&[text]).refusal(product), None, "{text}");
         }
     }
-    check(&["name = s1\n# data_dir = \"@/a\""], None);
-    check(&["name = s1\ndata_dir = \"@/a-2\""], None);
-    check(&["data_dir = \"@/missing\"\nserver {"], None);
 }
 
 #[test]
-fn a_file_in_utf16_is_named_as_such_and_shows_its_directory() {
+fn a_file_in_utf16_is_named_as_such() {
     let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("é");
-    fs::create_dir(&data).unwrap();
-    for text in ["data_dir = @\r\n", "# a\ndata_dir = @", r#"{"data_dir": @}"#] {
-        for bytes in in_utf16(&text.replace('@', &serde_json::to_string(&data).unwrap())) {
+    for text in ["data_dir = \"/é\"\r\n", "# a\nname = \"a\"", r#"{"data_dir": "/a"}"#] {
+        for bytes in in_utf16(text) {
             fs::write(dir.path().join("a.hcl"), bytes).unwrap();
             let error = Settings::read(&[dir.path().into()]).unwrap_err();
             assert!(error.to_string().contains("is in UTF-16") && error.stops_agent(), "{error}");
-            assert_eq!(Settings::data_dirs_despite_faults(dir.path()), [data.to_str().unwrap()]);
         }
     }
 }

@@ -78,7 +78,7 @@ fn after_the_advice_for_a_hole_no_restart_loses_a_write() {
     (facts.product, facts.has_peers_info) = (Some(Product::Consul), true);
     let nothing = Circumstances { lost: &[], now: 0, moved: &|_| None, reach: &|_, _| Vec::new() };
     let refusal = Plan::new(&[("s1", &facts)], nothing).why().unwrap();
-    let advice = refusal.split('`').find(|part| part.starts_with("truncate")).expect(&refusal);
+    let advice = refusal.split('`').find(|part| part.contains("truncate")).expect(&refusal);
     let size = fs::metadata(&path).unwrap().len();
     assert!(
         command("sh").args(["-c", advice]).current_dir(&vault.folder).status().unwrap().success()

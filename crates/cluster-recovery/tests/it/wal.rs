@@ -126,6 +126,32 @@ fn a_hole_before_a_whole_batch_is_damage_and_a_torn_end_is_none() {
     check(&[covered, snapshot(44, 4)], "its snapshot has all these entries");
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn the_command_for_a_hole_does_nothing_after_new_writes() {
+    use cluster_recovery::{Circumstances, Plan, Product};
+
+    let dir = tempfile::tempdir().unwrap();
+    let raft = dir.path().join("raft");
+    crate::raft_db::write(&raft, &[changed(TAIL, |bytes| bytes[216..224].fill(0))]);
+    let mut facts = read::directory(dir.path(), None).unwrap();
+    (facts.product, facts.has_peers_info) = (Some(Product::Consul), true);
+    let servers = facts.details.raft.snapshot.as_ref().unwrap().servers.iter();
+    let mut ids: Vec<_> = servers.map(|server| server.id.clone()).collect();
+    facts.id = ids.pop();
+    let nothing = Circumstances { lost: &ids, now: 0, moved: &|_| None, reach: &|_, _| Vec::new() };
+    let refusal = Plan::new(&[("s1", &facts)], nothing).refusal.unwrap().text;
+    let line = refusal.split('`').find(|part| part.contains("truncate")).expect(&refusal);
+    let paste = || {
+        let mut shell = test_support::command("sh");
+        shell.args(["-c", line]).current_dir(&dir).output().unwrap().status.success()
+    };
+    assert!(paste() && fs::read(raft.join(TAIL)).unwrap()[216..].iter().all(|byte| *byte == 0));
+    let grown = fs::read(folder("truncated").join(TAIL)).unwrap();
+    fs::write(raft.join(TAIL), &grown).unwrap();
+    assert!(!paste() && fs::read(raft.join(TAIL)).unwrap() == grown);
+}
+
 #[test]
 fn a_whole_batch_with_older_entries_proves_no_hole() {
     let leftover = changed(TAIL, |bytes| {

@@ -19,7 +19,7 @@ use super::mapping::{FactsOf, Mapping};
 use super::offers::{Flags, Offer, Search};
 use super::places::Configs;
 use super::view::{self, OmittedMoves};
-use super::{address_answers, argument_checks, interruption, old_facts};
+use super::{address_answers, argument_checks, facts_age, interruption, old_facts};
 use crate::fleet;
 
 const DOCTOR: &str = "serfsnap doctor";
@@ -227,6 +227,7 @@ impl Options {
         }
         if unfinished.is_none() && !is_begun {
             old_facts::check(given, continues, &mut plan);
+            facts_age::check(given, self, &mut plan);
         }
         // An interrupted recovery accepts no other map, so it must be able to end.
         if unfinished.is_none() && plan.refusal.is_none() {

@@ -102,6 +102,8 @@ pub struct NamedAgent {
     pub(super) past: Option<Journal>,
     /// The Unix time, in seconds, at which the facts were gathered. Those of version 0.2.0 have none.
     pub time: Option<u64>,
+    /// The Unix time, in seconds, at which its file of facts was written.
+    pub(super) file_time: Option<u64>,
     /// Its machine, of which something is known only for a server.
     pub machine: Machine,
     /// Whether a file of facts describes it, so that other machines can make the same plan.
@@ -186,6 +188,7 @@ fn read_files(files: &[PathBuf], lists: &LongLists) -> Result<Vec<NamedAgent>, F
             journal: None,
             past: None,
             time: document.time,
+            file_time: tree::modified_seconds(file),
             machine: document.machine,
             has_facts_file: true,
             has_later_facts_file: false,
@@ -255,7 +258,8 @@ impl LocalDirectory {
             if own.facts.matches(&described.facts) || is_from_before {
                 own.has_later_facts_file = own.journal.is_some() && !is_from_before;
                 // Every machine must judge alike, also the age of the facts.
-                (own.time, own.has_facts_file) = (described.time, true);
+                (own.time, own.file_time) = (described.time, described.file_time);
+                own.has_facts_file = true;
                 own.machine = described.machine.updated(mem::take(&mut own.machine));
                 return Ok((Some(at), own));
             }
@@ -392,7 +396,8 @@ pub fn directory(
         Some(journal) if !journal.explains(&facts) => (None, Some(journal)),
         journal => (journal, None),
     };
-    let machine = configs.filter(|_| facts.is_server).map(|configs| Machine::of(path, configs));
+    let machine =
+        configs.filter(|_| facts.is_server).map(|configs| Machine::of(path, &facts, configs));
     Ok(NamedAgent {
         label,
         facts,
@@ -400,6 +405,7 @@ pub fn directory(
         journal,
         past,
         time: Some(now().0 / 1000),
+        file_time: None,
         machine: machine.unwrap_or_default(),
         has_facts_file: false,
         has_later_facts_file: false,
@@ -408,9 +414,11 @@ pub fn directory(
 
 /// Copies what only the configuration shows into facts that were gathered without it.
 fn copy_configuration(earlier: &Facts, facts: &mut Facts) {
-    facts.details.config_files.clone_from(&earlier.details.config_files);
+    // A fault that is new makes the earlier facts stale.
+    if !facts.details.config_files.is_in_doubt() {
+        facts.details.config_files.clone_from(&earlier.details.config_files);
+    }
     if earlier.config.is_none() {
-        // A fault that is new makes the earlier facts stale.
         let unread = &mut facts.details.unread_config;
         *unread = unread.take().or_else(|| earlier.details.unread_config.clone());
         return;
@@ -447,7 +455,9 @@ fn add_gossip(facts: &mut Facts, directory: &Path, lists: &LongLists) -> Result<
         let name = facts.path(product, name);
         let snapshot = gossip(&directory.join(&name), facts, lists)?;
         if snapshot.is_poisoned {
-            let text = format!("{name} has a poisoned clock; `serfsnap check` shows the fix");
+            let agent = product.name().to_lowercase();
+            let text =
+                format!("{name} has a poisoned clock; `serfsnap check --as {agent}` shows the fix");
             facts.warnings.push(text);
         }
         Ok::<_, Failure>(snapshot)

@@ -1,13 +1,14 @@
-//! The IP addresses of the machine on which a server's directory was read, and whether the server will run there.
+//! The machine on which a server's directory was read: its IP addresses, and whether and when the server runs there.
 //!
-//! They are no part of `Facts`, so a new address makes neither facts nor a journal stale.
+//! This is no part of `Facts`, so a new address or a copied file makes neither facts nor a journal stale.
 
 use std::net::IpAddr;
 use std::ops::Not;
 use std::path::Path;
 
+use cluster_recovery::Facts;
 use serde::{Deserialize, Serialize};
-use serfsnap_files::archive;
+use serfsnap_files::{archive, layout, tree};
 
 use super::gather::NamedAgent;
 use super::interruption::Interrupted;
@@ -28,6 +29,9 @@ pub struct Machine {
     /// Whether only `--config` shows that. Stored facts are of one directory, so they need not keep it.
     #[serde(skip)]
     is_by_argument: bool,
+    /// The Unix time, in seconds, at which the files of the log were last written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) last_write: Option<u64>,
     /// Set if the facts are from before an interrupted recovery that has changed the directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) interrupted: Option<Interrupted>,
@@ -35,12 +39,13 @@ pub struct Machine {
 
 impl Machine {
     /// Describes this machine for the directory of a server. It asks only the kernel, and sends nothing.
-    pub(super) fn of(directory: &Path, configs: &Configs) -> Self {
+    pub(super) fn of(directory: &Path, facts: &Facts, configs: &Configs) -> Self {
+        let last_write = last_write(directory, facts);
         let place = configs.place(directory);
         // The server's next container will have other addresses than this one.
         let is_container = place == Place::Container || std::env::var_os(KUBERNETES).is_some();
         if is_container || archive::contains(directory) {
-            return Self::default();
+            return Self { last_write, ..Self::default() };
         }
         // A sandbox may refuse the call, which must not stop a recovery.
         let addresses = if_addrs::get_if_addrs().ok().map(|interfaces| {
@@ -54,6 +59,7 @@ impl Machine {
             addresses,
             may_be_copy: place == Place::Unknown,
             is_by_argument: place == Place::Argument,
+            last_write,
             interrupted: None,
         }
     }
@@ -63,7 +69,8 @@ impl Machine {
     /// The stored facts still decide whether the addresses are compared, so that every machine judges alike.
     pub(super) fn updated(&self, now: Self) -> Self {
         let addresses = self.addresses.clone().map(|stored| now.addresses.unwrap_or(stored));
-        Self { addresses, interrupted: now.interrupted, ..*self }
+        let last_write = self.last_write.or(now.last_write);
+        Self { addresses, last_write, interrupted: now.interrupted, ..*self }
     }
 
     /// Returns the addresses of the machine on which the agent `at` will start, if the facts show that machine.
@@ -97,6 +104,14 @@ impl Machine {
     fn known(&self) -> Option<&[IpAddr]> {
         self.addresses.as_deref().filter(|all| !all.is_empty())
     }
+}
+
+/// Returns when a server has last written to `raft.db` or to a file of `raft/wal`.
+fn last_write(directory: &Path, facts: &Facts) -> Option<u64> {
+    let [log, wal] = [layout::RAFT_LOG, "raft/wal"];
+    let path = |name| Some(directory.join(facts.path(facts.product?, name)));
+    let segments = tree::entries(&path(wal)?).unwrap_or_default();
+    segments.into_iter().chain(path(log)).filter_map(|file| tree::modified_seconds(&file)).max()
 }
 
 /// Returns whether an address is neither on loopback nor link-local. Machines have those without any network.

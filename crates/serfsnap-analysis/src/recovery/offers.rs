@@ -223,6 +223,16 @@ fn answers(flags: &Flags, plan: &Plan) -> Vec<Answer> {
         Some(Question::OtherStart) => {
             vec![answer("To let `recover` set the older logs aside", false, &other_start)]
         }
+        Some(Question::NewFacts { back_to: None }) => {
+            let condition = "Only if all facts are new, so that these servers were really restored";
+            vec![answer(condition, false, &other_start)]
+        }
+        Some(Question::NewFacts { back_to: Some(index) }) => {
+            let condition = format!(
+                "Only if new facts get the same answer: to trust them, and lose any writes after entry {index}"
+            );
+            vec![answer(&condition, false, &|options| options.back_to = Some(*index))]
+        }
         Some(Question::BackTo { fallback, give_up }) => {
             let keep_new = give_up.iter().map(|GiveUp { condition, index, .. }| {
                 let condition = shown(condition.as_bytes());

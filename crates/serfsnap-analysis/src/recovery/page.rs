@@ -67,10 +67,15 @@ pub fn rest(case: &Case, undo: &[PathBuf]) -> [Section; 4] {
     let undo = undo.iter().map(|folder| undo_command(folder));
     let has_servers = case.plan.agents.iter().any(|member| member.turn != Turn::Client);
     let until = if has_servers { " until the cluster serves" } else { "" };
+    let order = if case.plan.is_any_order {
+        ", and in the reverse order of the servers' steps"
+    } else {
+        ""
+    };
     // A step by hand can refer to its cause, as in "Correct that file".
     let needs_causes = case.plan.steps.iter().any(|step| step.action == Action::Configure);
     [
-        section("To undo them, with the agents stopped", undo),
+        section(&format!("To undo them, with the agents stopped{order}"), undo),
         on_other_machines(case),
         section(&format!("What remains{until}"), steps(case, Steps::Remaining)),
         section("Found before the recovery", causes(case).filter(|_| needs_causes)),
@@ -169,7 +174,11 @@ pub fn question(case: &Case) -> Section {
     lines.push(format!("Yes, or unsure: {yes}").into());
     lines.extend(commands);
     lines.extend((offers.is_empty() && !unseen.is_empty()).then(|| case.doctor.clone().into()));
-    section("Was any server restored, copied, rolled back, wiped or damaged?", lines)
+    let lost = if unseen.is_empty() { "" } else { "lost, " };
+    section(
+        &format!("Was any server {lost}restored, copied, rolled back, wiped or damaged?"),
+        lines,
+    )
 }
 
 /// Returns the causes and the steps.

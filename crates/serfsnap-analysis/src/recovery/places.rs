@@ -25,7 +25,7 @@ pub struct Configs {
     /// Those in the usual places that leave `data_dir` to a flag. Each belongs to the directories of its package.
     of_packages: Vec<(Product, Config)>,
     unread: Vec<Unread>,
-    /// The single files in the usual places that an agent refuses.
+    /// The single files in the usual places that an agent refuses, or that are empty or incomplete.
     faulty_files: Vec<Unread>,
     /// The arguments of `--config`.
     arguments: Vec<OsString>,
@@ -55,24 +55,19 @@ pub(super) enum Place {
 /// A configuration in one of the usual places that cannot be read.
 struct Unread {
     product: Product,
-    /// Its `data_dir`, if it shows one.
-    directory: Option<PathBuf>,
     fault: String,
     stops_agent: bool,
 }
 
 impl Unread {
-    /// Returns whether its file is one of those that were read. A fault begins with the path of its file.
+    /// Returns whether its file is one of those that were read.
     fn is_in(&self, files: &ConfigFiles) -> bool {
-        files.read.iter().any(|file| self.fault.starts_with(file))
+        files.read.iter().any(|file| self.is_of(file))
     }
 
-    /// Returns whether it shows a directory as its `data_dir`, or the folder `server` in it as Nomad's `server.data_dir`.
-    ///
-    /// The directory of the other product does not count: a job of Nomad can contain a configuration of Consul.
-    fn names(&self, directory: &Path, product: Option<Product>) -> bool {
-        let is_named = |own: &PathBuf| is_for(own, directory) || is_for(directory, own);
-        product.is_none_or(|it| it == self.product) && self.directory.as_ref().is_some_and(is_named)
+    /// Returns whether it is this file. A fault begins with the path of its file.
+    fn is_of(&self, file: &str) -> bool {
+        self.fault.strip_prefix(file).is_some_and(|rest| rest.starts_with([',', ':']))
     }
 }
 
@@ -108,17 +103,17 @@ impl Configs {
             }
             let mut files = ConfigFiles::default();
             (files.read, files.arguments) = (texts(&Settings::files(&paths)), texts(&paths));
-            configs
-                .read
-                .push((directory, Config { settings: read(&paths)?, files, is_spare: false }));
+            let settings = read(&paths)?;
+            files.is_fragment = settings.is_empty();
+            configs.read.push((directory, Config { settings, files, is_spare: false }));
         }
-        if arguments.is_empty() {
-            for product in [Product::Consul, Product::Nomad] {
+        for product in [Product::Consul, Product::Nomad] {
+            if arguments.is_empty() {
                 for guess in usual::guesses(product) {
                     configs.add_usual(product, guess);
                 }
-                configs.faulty_files.extend(usual::faulty_files(product));
             }
+            configs.faulty_files.extend(usual::faulty_files(product));
         }
         Ok(configs)
     }
@@ -151,22 +146,36 @@ impl Configs {
         Some(&self.candidates(directory).first()?.settings)
     }
 
-    /// Returns the files of the settings that [`of`](Self::of) returns.
+    /// Returns the files of the settings that [`of`](Self::of) returns, and the faulty ones that the agent may load.
+    ///
+    /// A fault can hide which directory a file names, so it counts for each one without `--config`.
     pub(super) fn files(&self, directory: &Path, product: Option<Product>) -> ConfigFiles {
         let candidates = self.candidates(directory);
-        let Some((own, others)) = candidates.split_first() else { return ConfigFiles::default() };
+        let own = candidates.first();
+        let mut files = own.map(|own| own.files.clone()).unwrap_or_default();
         let datacenter = |config: &Config| config.settings.config(product?).details.datacenter;
-        let rival = others.iter().find(|other| {
-            let own = datacenter(own).or_else(|| Some(product?.default_datacenter().into()));
+        let rival = candidates.iter().skip(1).find(|other| {
+            let own =
+                datacenter(candidates[0]).or_else(|| Some(product?.default_datacenter().into()));
             datacenter(other).is_some_and(|theirs| own != Some(theirs))
         });
-        let mut files = own.files.clone();
-        for unread in self.faulty_files.iter().filter(|unread| unread.names(directory, product)) {
-            if !unread.is_in(&files) && !files.left_out.contains(&unread.fault) {
+        files.rival = rival.map(|other| other.files.read.clone()).unwrap_or_default();
+        let is_certain = self.unread(directory, product).is_some_and(|unread| unread.is_fatal);
+        if is_certain || !files.arguments.is_empty() || archive::contains(directory) {
+            return files;
+        }
+        // Some units of systemd need a file to exist, so an empty one is usual beside a whole configuration.
+        let is_whole = own
+            .is_some_and(|own| own.settings.describes_agent() && own.settings.data_dir().is_some());
+        for unread in
+            self.faulty_files.iter().filter(|it| product.is_none_or(|own| own == it.product))
+        {
+            let counts = if unread.stops_agent { !unread.is_in(&files) } else { !is_whole };
+            if counts && !files.left_out.contains(&unread.fault) {
+                files.read.retain(|file| !unread.is_of(file));
                 files.left_out.push(unread.fault.clone());
             }
         }
-        files.rival = rival.map(|other| other.files.read.clone()).unwrap_or_default();
         files
     }
 
@@ -187,12 +196,11 @@ impl Configs {
         let is = |own: &str| is_for(Path::new(own), directory);
         let has_package = Path::new(layout::package_config(Product::Consul)).exists();
         let mut configured = self.read.iter().filter_map(|(_, config)| config.settings.data_dir());
-        let mut unread = self.unread.iter().filter_map(|unread| unread.directory.as_deref());
         if is(layout::CONTAINER_DIRECTORY) && !has_package {
             Place::Container
         } else if layout::USUAL_DIRECTORIES.into_iter().any(is) {
             Place::Machine
-        } else if configured.any(is) || unread.any(|own| is_for(own, directory)) {
+        } else if configured.any(is) {
             let mut pairs = self.arguments.iter().filter_map(|argument| split(argument));
             if pairs.any(|(own, _)| is(&String::from_utf8_lossy(own))) {
                 Place::Argument
@@ -247,31 +255,24 @@ impl Configs {
         })
     }
 
-    /// Returns the fault of a configuration that the agent of a directory may load, if no whole one was read for it.
+    /// Returns the fault of a folder that the agent of a directory may load, if no configuration was read for it.
     ///
-    /// One without a `data_dir` is certain only for the usual directories. Any other may be a copy from elsewhere.
+    /// The agent certainly exits only if it has one of the usual directories. Any other may be a copy from elsewhere.
     pub(super) fn unread(
         &self,
         directory: &Path,
         product: Option<Product>,
     ) -> Option<UnreadConfig> {
-        let read = self.of(directory);
-        if read.is_some_and(Settings::describes_agent) || archive::contains(directory) {
+        if self.of(directory).is_some() || archive::contains(directory) {
             return None;
         }
         let is_usual =
             layout::USUAL_DIRECTORIES.iter().any(|usual| is_for(Path::new(usual), directory));
-        let folders = self.unread.iter().filter(|_| read.is_none());
-        let faults = folders.chain(&self.faulty_files).filter_map(|unread| {
-            let is_own = match &unread.directory {
-                Some(_) => unread.names(directory, product).then_some(true)?,
-                None => (product == Some(unread.product)).then_some(is_usual)?,
-            };
-            let mut found = UnreadConfig::default();
-            (found.fault, found.is_fatal) = (unread.fault.clone(), is_own && unread.stops_agent);
-            Some(found)
-        });
-        faults.min_by_key(|found| !found.is_fatal)
+        let counts = |it: &&Unread| product == Some(it.product) && (is_usual || !it.stops_agent);
+        let unread = self.unread.iter().filter(counts).min_by_key(|it| !it.stops_agent)?;
+        let mut found = UnreadConfig::default();
+        (found.fault, found.is_fatal) = (unread.fault.clone(), unread.stops_agent);
+        Some(found)
     }
 
     /// Prints why each configuration was not read, unless it is in these facts, whose plan says so.
@@ -283,7 +284,11 @@ impl Configs {
         }
         let configs = self.read.iter().map(|(_, config)| config);
         let configs = configs.chain(self.of_packages.iter().map(|(_, config)| config));
-        let is_unused = |it: &&Unread| !configs.clone().any(|config| it.is_in(&config.files));
+        let is_unused = |it: &&Unread| {
+            it.stops_agent
+                && self.arguments.is_empty()
+                && !configs.clone().any(|config| it.is_in(&config.files))
+        };
         for Unread { fault, .. } in
             self.unread.iter().chain(self.faulty_files.iter().filter(is_unused))
         {
@@ -311,13 +316,11 @@ impl Configs {
         let usual = layout::USUAL_DIRECTORIES.iter().map(Path::new);
         let usual = usual.filter(|path| !is_explicit && layout::is_in_use(tree::has(path)));
         let usual = usual.filter(|path| self.server_folder_instead_of(path).is_none());
-        let unread = self.unread.iter().filter_map(|unread| unread.directory.as_deref());
         let configured = self
             .read
             .iter()
             .filter(|(_, config)| !config.is_spare)
             .map(|(path, _)| path.as_path())
-            .chain(unread)
             .filter(|path| is_explicit || path.is_dir());
         let mut found: Vec<PathBuf> = Vec::new();
         for path in configured.chain(usual) {
@@ -336,14 +339,12 @@ impl Configs {
 
     /// Adds a configuration that the command line does not name. It may be that of another agent, so a fault is no error.
     fn add_usual(&mut self, product: Product, guess: Guess) {
-        let second = guess.second.and_then(|it| Some((it.settings.data_dir()?.into(), it)));
-        self.read.extend(second);
         match (guess.config, guess.directory) {
             (Ok(config), Some(directory)) => self.read.push((directory, config)),
             (Ok(config), None) => self.of_packages.push((product, config)),
-            (Err(error), directory) => {
+            (Err(error), _) => {
                 let (fault, stops_agent) = (error.to_string(), error.stops_agent());
-                self.unread.push(Unread { product, directory, fault, stops_agent });
+                self.unread.push(Unread { product, fault, stops_agent });
             }
         }
     }

@@ -12,7 +12,11 @@
 //!
 //! A server that has not run has no writes to lose. But its old log can win an election, and so erase the writes of
 //! servers on other machines, whose files cannot be read here. Such an undo needs consent, too.
+//!
+//! An emptied server votes for any log. So a stale log that returns before the better ones can also erase writes from
+//! before the recovery. The servers must be undone in the reverse order of their steps.
 
+use std::cmp::Reverse;
 use std::path::Path;
 
 use cluster_recovery::read::{self, DirectoryError};
@@ -24,6 +28,9 @@ use super::input_summary::time_text;
 use super::journal::Journal;
 use super::progress::checksum;
 use super::undo_record::Record;
+
+const UNSTARTED: &str =
+    "If no server has started since the recovery, or to give up all writes since then";
 
 /// The writes that an undo gives up. All text from files is escaped.
 pub struct Loss {
@@ -50,6 +57,72 @@ pub struct Undo<'a> {
 impl Undo<'_> {
     /// Returns the writes that the operator must give up, if there can be any. Fails if no consent is enough.
     pub fn loss(&self) -> Result<Option<Loss>, Cause> {
+        let since = self.loss_since()?;
+        let first = self.must_come_first()?;
+        let Some(old) = self.journal.before.log().filter(|_| !first.is_empty()) else {
+            return Ok(since);
+        };
+        let since = since.filter(|it| it.condition != UNSTARTED);
+        let order = format!(
+            "the old log of this server can win an election before the others have theirs, and erase writes from \
+             before the recovery; first undo it on {}",
+            first.join(", then on ")
+        );
+        let only = "Only after the undo on each of these servers that still exists";
+        let otherwise =
+            format!("otherwise this gives up the writes after entry {}", old.last.index);
+        Ok(Some(match since {
+            Some(Loss { cause, condition, consent }) => Loss {
+                cause: format!("{cause}; also, {order}"),
+                condition: format!("{only}; {otherwise}. {condition}"),
+                consent,
+            },
+            None => Loss {
+                cause: order,
+                condition: format!(
+                    "{only}, and if none has started since the recovery; {otherwise}"
+                ),
+                consent: self.consent(self.now),
+            },
+        }))
+    }
+
+    /// Names the servers that must get their old files back before this one, in their order, unless they have.
+    fn must_come_first(&self) -> Result<Vec<String>, Cause> {
+        let Journal { before, emptied, old_facts, plan, .. } = self.journal;
+        let is_due = before.raft != self.now.raft && !self.record.is_begun;
+        let Some((old, emptied)) = before.log().zip(emptied.as_ref()).filter(|_| is_due) else {
+            return Ok(Vec::new());
+        };
+        let is_here = |facts: &Facts| {
+            facts.host == before.host
+                && self.neighbours().any(|it| it == Path::new(&facts.directory))
+        };
+        let remote = old_facts.iter().map(|it| &it.facts).filter(|facts| !is_here(facts));
+        let mut changed: Vec<_> = remote.cloned().collect();
+        for other in self.neighbours() {
+            let journals = Journal::newest_first(other)?.collect::<Result<Vec<_>, _>>()?;
+            changed.extend(journals.into_iter().find(|it| it.plan == *plan).map(|it| it.before));
+        }
+        let rank = |facts: &Facts| match &facts.raft {
+            // With its `peers.json`, it would lead beside the old voters.
+            Raft::Log(log) if log.last == emptied.newest => {
+                self.has_majority().then_some((2, None))
+            }
+            // It had no vote.
+            Raft::Damaged(_) => Some((1, None)),
+            Raft::Log(log) if log.last > old.last && log.last < emptied.newest => {
+                Some((0, Some(log.last)))
+            }
+            _ => None,
+        };
+        changed.retain(|facts| rank(facts).is_some());
+        changed.sort_by_key(|facts| Reverse(rank(facts)));
+        Ok(changed.iter().map(|it| shown_path(format!("{}:{}", it.host, it.directory))).collect())
+    }
+
+    /// Returns the loss of the writes since the recovery.
+    fn loss_since(&self) -> Result<Option<Loss>, Cause> {
         if self.journal.has_run(self.now) {
             return self.after_run("this server", self.journal, self.now).map(Some);
         }
@@ -68,7 +141,7 @@ impl Undo<'_> {
             cause: "this server has not run since the recovery, but its old log can win an election and erase the \
                     writes of servers on other machines, which may have run"
                 .to_owned(),
-            condition: "If no server has started since the recovery, or to give up all writes since then".to_owned(),
+            condition: UNSTARTED.to_owned(),
             consent: self.consent(self.now),
         }))
     }

@@ -83,8 +83,6 @@ impl Record {
 }
 
 /// Returns the command that undoes the recovery with this folder.
-///
-/// The folder's `undo.sh` does the same. But the agent's user can change that script, and the operator is often root.
 pub fn undo_command(folder: &Path) -> Command {
     Command::new("serfsnap recover --yes --undo").file(folder)
 }

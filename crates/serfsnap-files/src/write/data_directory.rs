@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{env, io};
 
 use cluster_recovery::Action;
 use serde::{Deserialize, Serialize};
@@ -259,7 +259,6 @@ impl DataDirectory {
         fs::rename(&self.undo, &named)?;
         self.undo = named;
         sync_name(&self.undo)?;
-        self.replace(&self.undo.join("undo.sh"), script().as_bytes())?;
         self.replace(&self.undo.join(JOURNAL), journal)
     }
 
@@ -327,17 +326,6 @@ fn last_number(all: &Path) -> io::Result<u64> {
         let number = name.to_str().and_then(|name| name.split_once('-')?.0.parse::<u32>().ok());
         Ok(last.max(number.map_or(0, u64::from)))
     })
-}
-
-/// Returns `undo.sh`, which calls this program, or else the one on the `PATH`.
-fn script() -> String {
-    let program = env::current_exe().ok();
-    let word = program.as_deref().and_then(|path| shlex::try_quote(path.to_str()?).ok());
-    format!(
-        "#!/bin/sh\n# Puts back the files from before this recovery, and keeps the present ones here.\ntool={}\n{}",
-        word.unwrap_or_default(),
-        include_str!("undo.sh")
-    )
 }
 
 /// Creates a folder that only the owner of `owned` can enter, because it may get keys.

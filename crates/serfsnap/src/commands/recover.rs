@@ -52,11 +52,11 @@ pub(crate) struct Args {
     #[arg(long)]
     assume_stopped: bool,
 
-    /// Put back the files from before the recovery that has this folder in serfsnap-recover/, as its undo.sh does
+    /// Put back the files from before the recovery that has this folder in serfsnap-recover/
     #[arg(long, value_name = "FOLDER", conflicts_with_all = ["paths", "Flags"])]
     undo: Option<PathBuf>,
 
-    /// Agree to lose the writes since that recovery; a refused --undo names them, and prints this value
+    /// Agree to lose the writes that the undo endangers; a refused --undo names them, and prints this value
     #[arg(long, value_name = "STATE", requires = "undo", conflicts_with_all = ["paths", "Flags"])]
     give_up_writes: Option<String>,
 }
@@ -124,7 +124,7 @@ struct Begun<'a> {
 }
 
 /// Does the steps of this machine in the three phases that the head of this file lists. Returns the folders with the
-/// old files.
+/// old files, in an order in which they can be undone.
 fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure> {
     let mut locked = lock_all(case, assume_stopped)?;
     for Locked { agent, path, directory } in &mut locked {
@@ -136,9 +136,13 @@ fn carry_out(case: &Case, assume_stopped: bool) -> Result<Vec<PathBuf>, Failure>
     apply_all(case, &begun)?;
     let mut undo = finished_folders(case);
     for one in begun {
-        undo.push(finish(case, one)?);
+        undo.push((one.locked.agent, finish(case, one)?));
     }
-    Ok(undo)
+    if case.plan.is_any_order {
+        let machines = case.plan.machines();
+        undo.sort_by_key(|(agent, _)| machines.iter().rev().position(|other| other == agent));
+    }
+    Ok(undo.into_iter().map(|(_, folder)| folder).collect())
 }
 
 /// Locks the directories that have something left to do, and refuses if any agent of this machine may run.
@@ -224,12 +228,12 @@ fn finish(case: &Case, begun: Begun<'_>) -> Result<PathBuf, Failure> {
     locked.directory.write_journal(&journal.to_bytes(&case.lists)?)
 }
 
-/// Returns the folders of the directories of this machine in which an earlier run has finished this plan.
-fn finished_folders(case: &Case) -> Vec<PathBuf> {
+/// Returns each agent of this machine for which an earlier run has finished this plan, with the folder of that run.
+fn finished_folders(case: &Case) -> Vec<(usize, PathBuf)> {
     let here = (0..case.given.len()).filter(|agent| case.given[*agent].directory.is_some());
-    let journals = here.filter_map(|agent| case.earlier_journal(agent));
-    let finished = journals.filter(|journal| journal.after.is_some());
-    finished.map(|journal| journal.folder.clone()).collect()
+    let journals = here.filter_map(|agent| Some((agent, case.earlier_journal(agent)?)));
+    let finished = journals.filter(|(_, journal)| journal.after.is_some());
+    finished.map(|(agent, journal)| (agent, journal.folder.clone())).collect()
 }
 
 /// Keeps the old files of an agent, and writes its journal.

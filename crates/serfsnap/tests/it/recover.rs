@@ -8,6 +8,8 @@ pub(crate) mod containers;
 #[cfg(target_os = "linux")]
 mod copies;
 #[cfg(target_os = "linux")]
+mod facts_age;
+#[cfg(target_os = "linux")]
 mod first_start;
 mod gossip;
 #[cfg(target_os = "linux")]

@@ -17,7 +17,16 @@ pub(super) fn report(draft: &mut Draft<'_>) {
         let fatal = unread.filter(|unread| unread.is_fatal).map(|unread| &unread.fault);
         if let Some(fault) = fatal.or_else(|| details?.refused.as_ref()) {
             draft.cause(Kind::Configuration, format!("{title} would exit: {fault}"));
-            draft.step(at, Action::Configure, "Correct that file of its configuration".into());
+            let or_else = if facts.details.config_files.arguments.is_empty() {
+                ", or, if its agent loads other files, name those with --config"
+            } else {
+                ""
+            };
+            draft.step(
+                at,
+                Action::Configure,
+                format!("Correct that file of its configuration{or_else}"),
+            );
         } else if let Some(unread) = unread {
             doubts.entry(&unread.fault).or_default().push(title.clone());
         }
@@ -49,17 +58,18 @@ pub(super) fn require_certain(draft: &Draft<'_>) -> Result<(), Refusal> {
     let doubts = [
         (!faults.is_empty()).then(|| {
             format!(
-                "an agent exits if it also loads a file with a fault, which you must then correct or move away: {}",
+                "an agent can fail if it loads a file with a fault, which you must then correct or move away: {}",
                 listed(faults)
             )
         }),
         (!rivals.is_empty()).then(|| format!("another {word} is set in {}", listed(rivals))),
     ];
+    let read = once_each(doubtful().flat_map(|agent| &files_of(agent).read));
     Err(Refusal::new(format!(
         "it is unclear which configuration files count for {}; this rests on {}, but {}; name the files that each \
          agent loads with --config",
         listed(doubtful().map(Agent::title)),
-        listed(once_each(doubtful().flat_map(|agent| &files_of(agent).read))),
+        if read.is_empty() { "no file".to_owned() } else { listed(read) },
         doubts.into_iter().flatten().collect::<Vec<_>>().join(", and ")
     )))
 }

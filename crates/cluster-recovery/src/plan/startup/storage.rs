@@ -101,7 +101,7 @@ fn client_state(draft: &mut Draft<'_>, at: usize) {
 
 fn oversized(draft: &mut Draft<'_>, at: usize) {
     let Some(found) = &draft.agents[at].facts.details.raft.oversized else { return };
-    let Oversized { file, size_bytes, used_bytes } = found;
+    let Oversized { file, size_bytes, used_bytes, .. } = found;
     let fault = format!(
         "{file} of {} has {} GiB, although its last page ends at byte {used_bytes}",
         draft.title(at),
@@ -243,8 +243,11 @@ const fn is_unmappable(found: &Oversized) -> bool {
 /// The name in the facts may come from another machine, so the commands have a fixed one.
 fn how_to_cut(found: &Oversized) -> String {
     let name = if found.file.ends_with("raft.db") { "raft.db" } else { "wal-meta.db" };
+    let Some(head) = found.head else { return "run `serfsnap facts` again".to_owned() };
     let used = found.used_bytes;
     format!(
-        "keep the output of `head -c {used} {name}` as a backup, and cut the file with `truncate -s {used} {name}`"
+        "keep the output of `head -c {used} {name}` as a backup, and cut the file with `{} && truncate -s {used} \
+         {name}`, which does nothing once the file has changed",
+        head.check(name)
     )
 }

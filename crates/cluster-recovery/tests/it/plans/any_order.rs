@@ -155,10 +155,10 @@ fn kept_logs_come_before_a_snapshot_and_a_new_cluster() {
     let base = cluster(Consul, 3).with(&[1], emptied(50)).with(&[2], emptied(55));
     let with_snapshot = base.clone().with(&[3], only_snapshot(40));
     for outage in [base.clone().without(&[3]), base.with(&[3], damage), with_snapshot.back_to(40)] {
-        outage.check("!has kept the old log of s1 up to entry 50 and s2 up to entry 55");
+        outage.check("!has kept the old log of s2 up to entry 55 and s1 up to entry 50");
         assert_eq!(
             outage.plan().question(),
-            Some(&cluster_recovery::Question::KeptLogs(vec![0, 1]))
+            Some(&cluster_recovery::Question::KeptLogs(vec![1, 0]))
         );
     }
 }

@@ -31,13 +31,48 @@ fn lost_data_gets_the_plan_for_any_order_unasked() {
 }
 
 #[test]
-fn a_plain_crash_and_a_lost_machine_keep_their_logs() {
+fn a_plain_crash_keeps_its_logs() {
     let crashed = cluster(Consul, 3).with(&[3], ending(2, 51));
     crashed.check("s2 later");
     assert_eq!(crashed.plan().restored, Some(Restored::Ask));
-    // Only a new machine in the place of s1 could vote for s2.
-    let lost = crashed.without(&[1]).lost(&["s1"]).plan();
-    assert!(!lost.is_any_order && lost.missing_start_later, "{lost:?}");
+}
+
+#[test]
+fn no_empty_machine_at_a_lost_address_can_elect_a_stale_log() {
+    for product in [Consul, Nomad] {
+        let one = cluster(product, 3).with(&[2], ending(2, 49)).without(&[1]).lost(&["s1"]);
+        let two =
+            cluster(product, 5).with(&[3], ending(2, 49)).without(&[1, 2]).lost(&["s1", "s2"]);
+        for outage in [one, two] {
+            let plan = outage.plan();
+            assert!(
+                plan.is_any_order && plan.steps.iter().any(|it| it.empty_log_term.is_some()),
+                "{plan:?}"
+            );
+        }
+        // One empty machine and one stale log are no majority of five.
+        let few = cluster(product, 5).with(&[2], ending(2, 49)).without(&[1]).lost(&["s1"]).plan();
+        assert!(!few.is_any_order && few.refusal.is_none(), "{few:?}");
+    }
+}
+
+#[test]
+fn a_former_server_is_not_named_by_the_address_of_its_successor() {
+    const FORMER: &str = "0badc0de-0000-4000-8000-000000000000";
+    let rebuilt = cluster(Consul, 3).with(ALL, |facts| {
+        let mut earlier = log(facts).configurations[0].clone();
+        earlier.servers[2].id = FORMER.into();
+        log(facts).configurations[0].at = at(2, 10);
+        log(facts).configurations.push(earlier);
+    });
+    let asked = rebuilt.any_order(true);
+    let warnings = asked.clone().lost(&[FORMER]).plan().warnings.concat();
+    for text in [asked.plan().why().unwrap(), warnings] {
+        assert!(
+            text.contains("the former server with the id 0badc0de") && !text.contains(".3:8300"),
+            "{text}"
+        );
+    }
 }
 
 #[test]

@@ -56,7 +56,7 @@ fn a_longer_log_may_have_only_a_part_of_the_write() {
     };
     // s3 may lack that write, too, and would then elect s1.
     assert_eq!(pair(Some(51)).plan().losses(), ["s3"]);
-    pair(Some(51)).lost(&["s3"]).check("");
+    pair(Some(51)).lost(&["s3"]).check("s1 -raft, s1 term=3, s2 peers=2");
     pair(Some(53)).check("!use --back-to 51");
     pair(None).check("!use --back-to 51");
     // The others are a majority, but may have been restored.

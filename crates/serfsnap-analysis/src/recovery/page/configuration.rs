@@ -9,6 +9,8 @@ use crate::recovery::case::Case;
 
 /// The maximum number of files, agents or groups in a list. A folder can have a file for each service.
 const MAX_LISTED: usize = 12;
+/// The configuration of an agent that has only flags, or of a copy from another machine.
+const NO_FILE: &str = "/dev/null";
 
 /// Lists the files that were read, with one line for all agents that have the same paths.
 pub(super) fn files(case: &Case) -> Section {
@@ -41,19 +43,23 @@ pub(super) fn confirmations(case: &Case) -> Vec<Section> {
     let doubtful = |member: &Member| {
         let given = &case.given[member.agent];
         let files = &given.facts.details.config_files;
-        files.is_in_doubt().then_some((given, &files.read))
+        let named =
+            if files.read.is_empty() { vec![NO_FILE.to_owned()] } else { files.read.clone() };
+        files.is_in_doubt().then_some((given, named))
     };
     let again = |member: &Member| {
         let (given, files) = doubtful(member).filter(|(given, _)| given.has_facts_file)?;
         let add = |command: Command, file: &String| command.option("config", file.as_bytes());
         Some(files.iter().fold(Command::new("serfsnap facts"), add).file(&given.facts.directory))
     };
-    let title = |titles: &[&str], how: &str| {
-        format!("If these are all configuration files of {}, {how}", short_list(titles))
+    let title = |titles: &[&str], command: &Command, how: &str| {
+        let is_none = command.to_string().contains(NO_FILE);
+        let none = if is_none { format!(" ({NO_FILE} stands for none)") } else { String::new() };
+        format!("If these are all configuration files of {}{none}, {how}", short_list(titles))
     };
     let new_facts = grouped(case, again).into_iter().map(|(command, titles)| {
         section(
-            &title(&titles, "replace the facts with the output of this command there"),
+            &title(&titles, &command, "replace the facts with the output of this command there"),
             [command],
         )
     });
@@ -69,7 +75,8 @@ pub(super) fn confirmations(case: &Case) -> Vec<Section> {
         }
         titles.push(member.title.as_str());
     }
-    let here = (!titles.is_empty()).then(|| section(&title(&titles, "run"), [Line::from(command)]));
+    let here = (!titles.is_empty())
+        .then(|| section(&title(&titles, &command, "run"), [Line::from(command)]));
     new_facts.chain(here).collect()
 }
 

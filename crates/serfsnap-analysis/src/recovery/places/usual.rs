@@ -13,8 +13,6 @@ pub(super) struct Guess {
     /// Its `data_dir`, if it shows one.
     pub(super) directory: Option<PathBuf>,
     pub(super) config: Result<Config, SettingsError>,
-    /// The whole configuration that the files without a fault are, if it is that of a second agent.
-    pub(super) second: Option<Config>,
     /// Whether it has no settings, or is a leftover that cannot be read.
     is_useless: bool,
 }
@@ -50,30 +48,21 @@ pub(super) fn guesses(product: Product) -> Vec<Guess> {
     all.filter(|guess| !guess.is_useless).collect()
 }
 
-/// Returns the fault of each file in the usual places, once for each directory that the file names.
-///
-/// A guess has only one directory, but a fault hides which setting wins, and each file can be that of another agent.
+/// Returns each file in the usual places that an agent refuses, or that is empty or cut off, as after a full disk.
 pub(super) fn faulty_files(product: Product) -> Vec<Unread> {
     let managed = Path::new(layout::MANAGED_CONSUL_CONFIG);
     let managed = (product == Product::Consul && managed.is_dir()).then_some(managed);
-    let places = layout::usual_configs(product).chain(managed);
-    let mut all = Vec::new();
-    for file in Settings::files(&places.map(PathBuf::from).collect::<Vec<_>>()) {
-        let Some(fault) = fault(product, &file) else { continue };
-        let unread = |directory: Option<PathBuf>| Unread {
-            product,
-            stops_agent: directory.is_some(),
-            directory,
-            fault: fault.clone(),
-        };
-        let named = Settings::data_dirs_despite_faults(&file);
-        // Such a file may be a job or a policy, which no agent loads.
-        if named.is_empty() {
-            all.push(unread(None));
-        }
-        all.extend(named.into_iter().map(|directory| unread(Some(directory.into()))));
-    }
-    all
+    let places: Vec<_> = layout::usual_configs(product).chain(managed).map(PathBuf::from).collect();
+    let unread = |file: &PathBuf| {
+        let refused = fault(product, file);
+        // Nomad takes a part of a JSON file for the whole, and the strict parser of Consul shows that.
+        let is_part = |settings: Settings| settings.partial_file(Product::Consul).is_some();
+        let is_cut = file.metadata().is_ok_and(|it| it.len() == 0)
+            || Settings::read(std::slice::from_ref(file)).is_ok_and(is_part);
+        let cut = is_cut.then(|| format!("{}: the file is empty or incomplete", file.display()));
+        Some(Unread { product, stops_agent: refused.is_some(), fault: refused.or(cut)? })
+    };
+    Settings::files(&places).iter().filter_map(unread).collect()
 }
 
 impl Guess {
@@ -81,24 +70,12 @@ impl Guess {
         let paths: Vec<_> = places.iter().map(PathBuf::from).collect();
         let (read, files) = (Settings::read(&paths), Settings::files(&paths));
         let is_refused = read.as_ref().map_or(true, |settings| settings.refusal(product).is_some());
-        let hidden =
-            || places.iter().rev().flat_map(|it| Settings::data_dirs_despite_faults(it)).next();
-        let named = read.as_ref().ok().and_then(Settings::data_dir).map(String::from);
-        let directory = named.or_else(|| is_refused.then(hidden)?).map(PathBuf::from);
         // An agent that loads only some files of a folder can run beside a job or a template.
-        let rest = is_refused.then(|| without_faults(product, &files)).flatten();
-        // The faulty file may be the only one with `data_dir`, or the others may be those of a second agent.
-        let is_for_same_agent = |rest: &Config| match (rest.settings.data_dir(), &directory) {
-            (Some(own), Some(shown)) => is_same(Path::new(own), shown) || !shown.is_dir(),
-            (own, shown) => own.is_some() || shown.is_none(),
-        };
-        let second = match rest {
-            Some(rest) if is_for_same_agent(&rest) => {
-                let directory = rest.settings.data_dir().map(PathBuf::from);
-                return Self { directory, config: Ok(rest), second: None, is_useless: false };
-            }
-            rest => rest.map(|rest| Config { is_spare: true, ..rest }),
-        };
+        if let Some(rest) = is_refused.then(|| without_faults(product, &files)).flatten() {
+            let directory = rest.settings.data_dir().map(PathBuf::from);
+            return Self { directory, config: Ok(rest), is_useless: false };
+        }
+        let directory = read.as_ref().ok().and_then(Settings::data_dir).map(PathBuf::from);
         let is_empty = read.as_ref().is_ok_and(Settings::is_empty) && !is_refused;
         let config = read.map(|settings| {
             let mut found = ConfigFiles::default();
@@ -106,7 +83,7 @@ impl Guess {
             found.is_fragment = directory.is_none() && !settings.describes_agent();
             Config { settings, files: found, is_spare: false }
         });
-        Self { directory, config, second, is_useless: is_empty }
+        Self { directory, config, is_useless: is_empty }
     }
 
     fn is_whole(&self) -> bool {

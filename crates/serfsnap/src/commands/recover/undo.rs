@@ -67,7 +67,8 @@ pub(super) fn run(given: &Path, args: &Args) -> Outcome {
         return offer(args, given, loss);
     }
     if !args.yes {
-        let cost = if loss.is_some() { ", which gives up the writes since" } else { "" };
+        let cost =
+            if loss.is_some() { ", which gives up the writes that it endangers" } else { "" };
         return say(args, &format!("{label} can be undone{cost}; add --yes to do it"), false);
     }
 

@@ -79,6 +79,8 @@ const OF_OWNERS: [&str; 2] = ["Please correct permissions", "node-id: permission
 pub(super) const OF_NO_DIRECTORY: [&str; 2] = ["mkdir", "permission denied"];
 /// These parts of one message need a deleted `raft.db`, so a test of the walk-through provokes them.
 pub(super) const OF_A_DROPPED_SNAPSHOT: [&str; 2] = ["failed to open snapshot", "no such file"];
+/// This needs a leader with a short log and a server that is behind, so a test of the walk-through provokes it.
+pub(super) const OF_NO_SNAPSHOTS: &str = "failed to list snapshots";
 /// These need the right to make a network.
 const OF_ADDRESSES: [&str; 2] =
     ["cannot assign requested address", "Multiple private IPv4 addresses found"];
@@ -103,7 +105,7 @@ fn every_message_is_provoked_or_marked_as_read() {
             .chain(OF_NO_DIRECTORY)
             .chain(OF_A_DROPPED_SNAPSHOT)
             .chain(OF_ADDRESSES)
-            .chain([OF_VERSIONS])
+            .chain([OF_VERSIONS, OF_NO_SNAPSHOTS])
             .collect()
     );
 }

@@ -25,7 +25,7 @@ const PRODUCTS: [Product; 2] = [Product::Consul, Product::Nomad];
 /// The versions of these products that most tests run.
 const RELEASES: [Release; 2] = [Release::Consul, Release::Nomad];
 /// The blocks that the page has once for each product.
-const OF_EACH_PRODUCT: [&str; 13] = [
+const OF_EACH_PRODUCT: [&str; 14] = [
     "variables",
     "verify",
     "compare",
@@ -39,6 +39,7 @@ const OF_EACH_PRODUCT: [&str; 13] = [
     "choose",
     "save-memory",
     "hold",
+    "snapshot-again",
 ];
 
 #[test]
@@ -113,7 +114,12 @@ fn the_walk_through_leads_from_one_survivor_to_three_voters() {
     new.run("rm -r /opt/consul/* /opt/nomad/*");
     for (product, cluster) in PRODUCTS.into_iter().zip(&site.clusters) {
         let page = Page::of(product);
+        first.run(&format!(
+            "raft=$(find /opt/{0} -name raft); mv $raft /srv/{0}-raft; ln -s /srv/{0}-raft $raft",
+            product.program()
+        ));
         page.follow(first, "copy");
+        first.run(&format!("tar -tf {}-recovery/*.tar.gz | grep raft/raft.db", product.program()));
         page.follow(first, "facts");
         // A second shell lacks the variables.
         let name = product.program();

@@ -39,6 +39,8 @@ fn kubernetes_recovers_the_only_replica_of_another_release() {
     for (name, value) in names {
         terminal.set(name, value);
     }
+    assert_refused(&terminal.paste(&mut servers, &["stop"]), "has no whole copy");
+    copy_pods(&mut terminal, &mut servers);
     let pasted = terminal.paste(&mut servers, &["stop", "recover"]);
     assert_eq!(pasted.codes, [0, 0]);
     servers.assert_serve();
@@ -62,6 +64,19 @@ fn kubernetes_copies_running_servers_before_they_leave() {
         pasted.screen.contains("Not copied: consul-server-0\n")
     });
     assert!(!folder.join("consul-server-0.tar.gz").exists(), "a failed copy looks complete");
+
+    // A copy that is cut off, and one of the wrong directory.
+    let copy = folder.join("consul-server-2.tar.gz");
+    let whole = fs::read(&copy).unwrap();
+    for spoil in ["truncate -s -9 \"$0\"", "tar -czf \"$0\" -T /dev/null"] {
+        shell(spoil, &copy);
+        assert_refused(
+            &terminal.paste(&mut servers, &["stop"]),
+            "consul-server-2 runs, and has no whole copy",
+        );
+        assert_eq!(terminal.runtime.set["spec"]["replicas"], 3);
+    }
+    fs::write(copy, whole).unwrap();
 
     // Neither a second paste nor the recovery may change the copies.
     assert_eq!(terminal.paste(&mut servers, &["copy-pods", "stop", "recover"]).codes, [1, 0, 0]);
@@ -94,6 +109,7 @@ fn kubernetes_scales_up_only_after_all_mistakes_are_corrected() {
     let Some(mut servers) = Servers::running(Product::Consul, &PODS) else { return };
     servers.write_newest_key();
     let mut terminal = Terminal::new(Kubernetes::new(&servers, "consul", "consul"), "bash");
+    copy_pods(&mut terminal, &mut servers);
     let mut refuse = |terminal: &mut Terminal, why, replicas| {
         assert_refused(&terminal.paste(&mut servers, &ALL_STEPS), why);
         assert_eq!(terminal.runtime.set["spec"]["replicas"], replicas, "{why}");
@@ -186,6 +202,17 @@ fn fail_each_call(terminal: &mut Terminal, servers: &mut Servers) {
         );
     }
     servers.assert_serve();
+}
+
+/// Copies the data of the running servers. GNU tar fails if a file changes meanwhile, and the page then says to try again.
+fn copy_pods(terminal: &mut Terminal, servers: &mut Servers) {
+    for agent in &servers.cluster.agents {
+        shell("chown -R 100:1000 \"$0\"", &agent.dir);
+    }
+    wait_until("each server has a copy", || {
+        shell("rm -rf \"$0\"", &terminal.folder().with_file_name("running"));
+        terminal.paste(servers, &["copy-pods"]).codes == [0]
+    });
 }
 
 /// Asserts that the last step has failed for this reason.

@@ -29,13 +29,12 @@ const OUTAGE: &str = r#"
     rm s2/server/node-id s1/server/raft/peers.info
     truncate -s 5000 s3/server/raft/raft.db"#;
 
-/// The script of every server.
-const UNDO: &str =
-    "for s in s?; do sh $s/serfsnap-recover/*/undo.sh --assume-stopped || exit; done";
+/// The undo of every server.
+const UNDO: &str = "for s in $(ls -dr s?); do for u in $(ls -dr $s/serfsnap-recover/0*); do ./serfsnap recover --yes --assume-stopped --undo $u || exit; done; done";
 
 /// Undoes the recovery of every server, with the consent that the refusal offers.
 const GIVE_UP: &str = r#"for s in s?; do
-        offer=$(sh $s/serfsnap-recover/*/undo.sh --assume-stopped | grep -e --give-up-writes=) || exit
+        offer=$(PATH=$PWD:$PWD/..:$PATH serfsnap recover --yes --assume-stopped --undo $s/serfsnap-recover/0* | grep -e --give-up-writes=) || exit
         PATH=$PWD:$PWD/..:$PATH sh -c "$offer" || exit
     done"#;
 
@@ -318,7 +317,9 @@ fn a_new_history_is_undone_on_every_server_also_in_a_copy() {
 #[test]
 fn a_recovery_without_copies_of_the_logs_is_undone_only_before_a_run() {
     const MEND: &str = "./serfsnap recover --yes --assume-stopped s1 s2 s3";
-    let undo = |name: &str| format!("sh {name}/serfsnap-recover/*/undo.sh --assume-stopped");
+    let undo = |name: &str| {
+        format!("./serfsnap recover --yes --assume-stopped --undo {name}/serfsnap-recover/002*")
+    };
     let servers = Servers::new();
     servers.check(&format!("{MEND} && ! ls s?/serfsnap-recover"), 0);
     servers.reset("truncate -s 5000 s3/server/raft/raft.db");
@@ -334,10 +335,10 @@ fn a_recovery_without_copies_of_the_logs_is_undone_only_before_a_run() {
 }
 
 #[test]
-fn the_printed_undo_runs_no_file_of_the_agent() {
+fn the_printed_undo_works_and_no_script_is_left_for_root() {
     let servers = Servers::new();
     let (before, said) = (servers.files(), servers.check(MOVED, 0));
-    servers.check("for script in s?/serfsnap-recover/*/undo.sh; do echo false > $script; done", 0);
+    assert_eq!(servers.check("find s? -name '*.sh'", 0), "");
     let commands = said.lines().skip_while(|line| !line.starts_with("To undo")).skip(1);
     for command in commands.take_while(|line| !line.is_empty()) {
         servers.check(&format!("PATH=$PWD:$PATH; {command} --assume-stopped"), 0);
@@ -347,7 +348,7 @@ fn the_printed_undo_runs_no_file_of_the_agent() {
 
 #[test]
 fn an_undo_is_refused_before_its_first_change() {
-    const FIRST: &str = "sh s1/serfsnap-recover/001*/undo.sh";
+    const FIRST: &str = "./serfsnap recover --yes --undo s1/serfsnap-recover/001*";
     let servers = Servers::new();
     let (before, undo) = (servers.files(), format!("{FIRST} --assume-stopped"));
     servers.check(MOVED, 0);
@@ -364,7 +365,6 @@ fn an_undo_is_refused_before_its_first_change() {
         &format!("exec 3>> s1/server/serf/snapshot; {FIRST} 3>&-; exit $?"),
         "--assume-stopped",
     );
-    servers.check_refusal(&format!("{FIRST} --dry-run"), "usage");
     servers.check_refusal(
         "./serfsnap recover --yes --undo s1/server",
         "this is not a recovery folder",
@@ -398,9 +398,7 @@ fn an_undo_is_refused_before_its_first_change() {
         0,
     );
     servers.check_refusal(&undo, "a newer recovery must be undone first");
-    servers.check("mkdir bin && mv serfsnap bin", 0);
-    servers.check_refusal(&format!("PATH=/nowhere /bin/{undo}"), "serfsnap is not on the PATH");
-    servers.check(&format!("PATH=$PWD/bin:$PATH; {UNDO}"), 0);
+    servers.check(UNDO, 0);
     assert!(servers.files() == before);
 }
 

@@ -9,8 +9,7 @@ use std::os::unix::fs::{MetadataExt, chown, symlink};
 
 use test_support::{names_in, paths_in, skip, write_file};
 
-use self::site::MOVE;
-pub(super) use self::site::Site;
+pub(super) use self::site::{MOVE, Site};
 use crate::common::offers::offered;
 
 /// A server that has begun again after entry 60, and has written 30 entries since.

@@ -63,9 +63,12 @@ fn a_log_with_a_huge_hole_must_be_cut() {
             let text = check_in(&root, &doctor, 2, &["the agent cannot map it, and would exit"]);
             assert_exits(&mut cluster, "mmap too large");
 
-            let command = text.split('`').find(|part| part.starts_with("truncate")).unwrap();
-            run("sh", &["-c", &format!("cd \"$0\" && {command}"), raft.to_str().unwrap()]).unwrap();
+            let command = text.split('`').find(|part| part.contains("truncate")).unwrap();
+            let cut =
+                || run("sh", &["-c", &format!("cd \"$0\" && {command}"), raft.to_str().unwrap()]);
+            cut().unwrap();
             assert_serves(&mut cluster, &doctor);
+            assert!(cut().is_err(), "the command cuts a log that has new writes");
         }
     });
 }
@@ -79,7 +82,6 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         let root = tempfile::tempdir().unwrap();
         let (root, file) = (&root.path().join("all"), "/etc/nomad.d/nomad.hcl");
         copy_directory(&corpus("nomad-servers"), root);
-        let fatal = "s1.global would exit: /etc/nomad.d/nomad.hcl, line 1: a string needs quotes";
         // This machine lacks the addresses of the servers.
         let [s1, s2] = [1, 2].map(|n| {
             let id = fs::read_to_string(root.join(format!("s{n}/server/node-id"))).unwrap();
@@ -100,41 +102,29 @@ fn the_facts_have_a_configuration_that_cannot_be_read() {
         };
         let quoted = serde_json::to_string(&root.join("s1")).unwrap();
         let own = format!("data_dir = {quoted}");
-        let text = check(&format!("name = s1\n{own}"), 1, fatal);
-        assert!(!text.contains("s2.global would exit"), "{text}");
-        let text = check(&"name = s1", 0, "a configuration on the machine of s1.global");
-        assert!(text.contains("s1.global, s2.global and s3.global was not read"), "{text}");
-        let open = &own[..own.len() - 1];
-        check(&format!("{open} # the \"new\" disk"), 1, "s1.global would exit");
-        // Only a directory that exists shows that the file is that of another agent.
-        let other = "name = s1\ndata_dir = \"/opt/other\"";
-        check(&other, 0, "a configuration on the machine of s1.global");
-        fs::create_dir("/opt/other").unwrap();
-        let text = check(&other, 0, SERVES);
-        assert!(!text.contains("was not read"), "{text}");
+        check(&format!("name = s1\n{own}"), 2, "nomad.hcl, line 1: a string needs quotes");
         check(
-            &format!("data_dir = “{}“", &quoted[1..quoted.len() - 1]),
-            1,
-            "nomad.hcl, line 1: a string needs straight double quotes",
+            &"name = s1\ndata_dir = \"/opt\"",
+            2,
+            "which configuration files count for s1.global",
+        );
+        check(
+            &format!("data_dir = “{}“", root.display()),
+            2,
+            "a string needs straight double quotes",
         );
         let utf16: Vec<u8> = own.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        check(
-            &utf16,
-            1,
-            "s1.global would exit: /etc/nomad.d/nomad.hcl, line 1: the file is in UTF-16",
-        );
+        check(&utf16, 2, "/etc/nomad.d/nomad.hcl, line 1: the file is in UTF-16");
         // The agent has no such limit.
         check(&format!("{own}\n{}", " ".repeat(1 << 20)), 0, "the file is larger than 1 MiB");
 
-        // Without arguments, the broken file still shows the directory, and the journal of a recovery stays valid.
-        write_file(file, format!("name = s1\n{own}"));
-        let recover = format!("recover --yes --assume-stopped {s1} --lost s2,s3");
-        check_in(root, &recover, 0, &[fatal, "Done"]);
-        check_in(root, &recover, 0, &["an earlier run has done"]);
-        // A package's directory belongs to its configuration, also if a flag names it.
+        // A package's directory belongs to its configuration, and the journal of a recovery stays valid.
         write_file(file, "name = s1");
         copy_directory(&root.join("s2"), Path::new("/opt/nomad"));
         check_in(root, &format!("doctor {s2} --lost s1,s3"), 1, &["s2.global would exit"]);
+        let recover = format!("recover --yes --assume-stopped {s2} --lost s1,s3");
+        check_in(root, &recover, 0, &["s2.global would exit", "Done"]);
+        check_in(root, &recover, 0, &["an earlier run has done"]);
     });
 }
 

@@ -18,6 +18,7 @@ mod random;
 pub(super) mod remains;
 mod report;
 mod site;
+mod slips;
 mod start;
 mod stored;
 mod tool;
@@ -33,7 +34,10 @@ use self::trial::Options;
 use test_support::{in_parallel, number};
 
 /// The outages of `cargo test`.
-const FEW: [&str; 14] = [
+const FEW: [&str; 17] = [
+    "consul-rebuilt",
+    "nomad-old_folder",
+    "nomad1.11-half_undo",
     "nomad-restored_ran",
     "consul-twins",
     "nomad1.11-header",

@@ -22,7 +22,7 @@ fn stored_facts_give_the_plan_that_recovered_their_cluster() {
 }
 
 fn check(file: &Path) -> Result<(), String> {
-    let stored: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    let mut stored: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
     let directory = tempfile::tempdir().unwrap();
     let flags = stored["flags"].as_array().unwrap().iter();
     let mut arguments: Vec<_> = flags.map(|flag| flag.as_str().unwrap().to_owned()).collect();
@@ -40,12 +40,20 @@ fn check(file: &Path) -> Result<(), String> {
             .unwrap()
     };
     let mut output = doctor(&arguments);
-    // A stored map with a chain needs one pasted command, and the first offer must have the plan that it had.
+    // A chain in a map or restored servers need one pasted command, and the first offer must have the stored plan.
     let first: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-    if first["refusal"].as_str().is_some_and(|why| why.contains("is also an old one")) {
+    let questions = ["is also an old one", "or these servers were restored"];
+    if first["refusal"].as_str().is_some_and(|why| questions.iter().any(|it| why.contains(it))) {
         let command =
             first["offers"][0]["command"].as_str().ok_or(format!(" has no offer: {first}"))?;
         output = doctor(&shlex::split(command).unwrap()[2..]);
+        if first["refusal"].as_str().is_some_and(|why| why.contains(questions[1])) {
+            // These fields say why the tool has chosen a plan for any order, which the operator now does.
+            stored["plan"]
+                .as_object_mut()
+                .unwrap()
+                .retain(|key, _| key != "causes" && key != "restored");
+        }
     }
     let plan = serde_json::from_slice(&output.stdout);
     contained(&stored["plan"], &plan.map_err(|_| format!(" is missing: {}", stderr(&output)))?)

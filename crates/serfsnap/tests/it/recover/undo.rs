@@ -31,14 +31,13 @@ fn check(product: Product) {
     wait_until("the new history has a key", || cluster["s1"].put("undone", "yes"));
     wait_until("s3 has it", || cluster["s3"].own_copy("undone").is_some());
 
-    let said = shell(&cluster, "sh s1/serfsnap-recover/*/undo.sh --assume-stopped", 2);
+    let said = shell(&cluster, &undo("s1"), 2);
     assert!(said.contains("an agent still runs"), "{said}");
     cluster.assert_serves(&["s1", "s3"]);
 
     cluster.stop(&["s1", "s3"]);
     for name in ["s1", "s3"] {
-        let undo = format!("sh {name}/serfsnap-recover/*/undo.sh --assume-stopped");
-        let said = shell(&cluster, &undo, 2);
+        let said = shell(&cluster, &undo(name), 2);
         assert!(said.contains("To give up all writes since the recovery: entries "), "{said}");
         shell(&cluster, said.lines().last().unwrap(), 0);
     }
@@ -54,10 +53,16 @@ fn check(product: Product) {
     }
     cluster.stop(&ALL);
     for name in ALL {
-        let undo = format!("sh {name}/serfsnap-recover/*/undo.sh --assume-stopped");
-        let said = shell(&cluster, &undo, 2);
+        let said = shell(&cluster, &undo(name), 2);
         assert!(said.contains("this server has run since"), "{said}");
     }
+}
+
+/// Returns the command that undoes the last recovery of a server.
+fn undo(name: &str) -> String {
+    format!(
+        "serfsnap recover --yes --assume-stopped --undo $(ls -d {name}/serfsnap-recover/0* | tail -n 1)"
+    )
 }
 
 /// Starts these servers, and s3 once they have a leader.

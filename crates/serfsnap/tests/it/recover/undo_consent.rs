@@ -3,10 +3,10 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use test_support::{command, contained, paths_in};
+use test_support::{contained, paths_in};
 
 use super::low_term::Site;
-use crate::common::{assert_code, check_in, copy_directory, corpus, stdout};
+use crate::common::{check_in, copy_directory, corpus};
 
 const MOVE: &str = "--map 10.0.1.0/24=10.0.2.0/24";
 const NEWEST: &str = "| 1-30@2 | 2";
@@ -97,17 +97,72 @@ fn a_folder_from_a_backup_asks_again_and_keeps_the_files_of_the_first_undo() {
 }
 
 #[test]
-fn the_scripts_stop_at_the_recovery_after_which_the_server_has_run() {
+fn an_undo_stops_at_the_recovery_after_which_the_server_has_run() {
     let site = Site::new(&[NEWEST]);
     site.recover("--lost s2,s3");
     site.boot(0, "1-30@2 31-40@3", 3);
     let ran = site.agent_files();
     site.recover("--lost s2,s3");
-    let mut shell = command("sh");
-    shell.args(["-c", "sh s1/serfsnap-recover/*/undo.sh --assume-stopped"]);
-    let output = shell.current_dir(site.root()).output().unwrap();
-    assert_code(&output, 2);
-    assert!(stdout(&output).contains("entries 31 to 40") && site.agent_files() == ran);
+    check_in(site.root(), &site.undo_line(0, 2), 0, &["Undone"]);
+    offer(&site, &site.undo_line(0, 1), &["entries 31 to 40"]);
+    assert!(site.agent_files() == ran);
+}
+
+#[test]
+fn a_stale_log_returns_only_after_the_servers_that_could_elect_it() {
+    const BETTER: &str = "| 1-25@2 | 2";
+    const DAMAGED: &str = "2-10 | | missing";
+    // The servers, and for each one those that its undo names.
+    let cases: [([&str; 3], [&[usize]; 3]); 4] = [
+        ([NEWEST, DAMAGED, STALE], [&[], &[], &[1, 2]]),
+        ([NEWEST, BETTER, STALE], [&[], &[1], &[1, 2]]),
+        ([NEWEST, STALE, STALE], [&[], &[1], &[1]]),
+        ([NEWEST, NEWEST, STALE], [&[], &[], &[]]),
+    ];
+    for (servers, firsts) in cases {
+        let [apart, together] = [(); 2].map(|()| Site::new(&servers));
+        let before = apart.summary();
+        apart.recover_by_facts("--any-order");
+        let done =
+            together.run("recover --yes --assume-stopped --any-order", 0, &["reverse order"]);
+        for (at, first) in firsts.into_iter().enumerate().rev() {
+            if !first.is_empty() {
+                let text = check_in(together.root(), &together.undo_line(at, 1), 2, &[]);
+                assert_eq!(named_first(&text), first, "{text}");
+            }
+        }
+        for command in
+            done.lines().filter_map(|line| line.strip_prefix("  serfsnap recover --yes --undo"))
+        {
+            check_in(
+                together.root(),
+                &format!("recover --yes --assume-stopped --undo{command}"),
+                0,
+                &["Undone"],
+            );
+        }
+        for (at, first) in firsts.into_iter().enumerate() {
+            apart.on(at, || {
+                let mut undo = apart.undo_line(at, 1);
+                if !first.is_empty() {
+                    let text = check_in(apart.root(), &undo, 2, &[]);
+                    assert!(
+                        named_first(&text) == first && !text.contains("If no server"),
+                        "{text}"
+                    );
+                    undo = offer(&apart, &undo, &["Only after the undo", "writes after entry 2"]);
+                }
+                check_in(apart.root(), &undo, 0, &["Undone"]);
+            });
+        }
+        assert_eq!([apart.summary(), together.summary()], [before.clone(), before]);
+    }
+}
+
+/// Returns the numbers of the servers that a refused undo wants first.
+fn named_first(text: &str) -> Vec<usize> {
+    let places = text.split_once("first undo it on ").expect(text).1.lines().next().unwrap();
+    places.split(", then on ").map(|place| place[place.len() - 1..].parse().unwrap()).collect()
 }
 
 #[test]
@@ -144,7 +199,7 @@ fn only_an_old_log_that_can_erase_the_writes_of_other_machines_asks_before_a_sta
             site.on(at, || {
                 let mut undo = site.undo_line(at, 1);
                 if asks {
-                    undo = offer(&site, &undo, &["other machines", "If no server has started"]);
+                    undo = offer(&site, &undo, &["has started since the recovery"]);
                 }
                 check_in(site.root(), &undo, 0, &["Undone"]);
             });

@@ -13,7 +13,7 @@ use test_support::{
 
 use super::{Page, Site, address, check_output, commands_in, raft_addresses};
 use crate::common::stdout;
-use crate::docs::messages::OF_A_DROPPED_SNAPSHOT;
+use crate::docs::messages::{OF_A_DROPPED_SNAPSHOT, OF_NO_SNAPSHOTS};
 use crate::guard::service::site::{SERVERS, configure_agent};
 
 /// The number of entries that a snapshot leaves in the log, and the larger number of writes between two snapshots.
@@ -76,6 +76,45 @@ fn consul_keeps_its_new_writes_with_short_logs_and_a_term_that_has_risen() {
     run.save_memory(chosen);
     let chosen = run.crash_and_choose_again(chosen);
     run.finish(chosen);
+}
+
+#[test]
+fn consul_keeps_the_writes_of_a_leader_without_snapshots() {
+    check_deleted_snapshots(Release::Consul);
+}
+
+#[test]
+fn nomad_keeps_the_writes_of_a_leader_without_snapshots() {
+    check_deleted_snapshots(Release::CurrentNomad);
+}
+
+/// One server is far behind, and another is lost, so only the memory of the leader has the newest keys.
+fn check_deleted_snapshots(release: Release) {
+    let Some(mut run) = Run::with_old_snapshots(release, NEAR_TERM) else { return };
+    let (leader, name) = (run.leader(), release.product().program());
+    let [behind, lost] = [1, 2].map(|step| (leader + step) % 3);
+    run.put("first");
+    run.put("latest");
+    run.page.follow(&run.site.machines[behind], "kill");
+    run.write_through(&[leader, lost], WRITES);
+    run.save(leader);
+    let machines = &run.site.machines;
+    machines[leader].run(&format!("rm -r $(find /opt/{name} -name snapshots)"));
+    run.site.start(run.cluster(), [behind]);
+    wait_until("the leader cannot send a snapshot", || {
+        machines[leader].read(&format!("/var/log/{name}.log")).contains(OF_NO_SNAPSHOTS)
+    });
+    run.page.follow(&machines[lost], "kill");
+
+    // `tar` exits with 1 if the agent writes meanwhile.
+    machines[leader].output(&run.page.commands("copy").join("\n"));
+    run.page.expect(&machines[leader], "snapshot-again", 0);
+    for at in [behind, leader] {
+        run.page.follow(&machines[at], "kill");
+    }
+    run.recover_alone(leader, [behind, lost]);
+    run.site.boot_one_by_one();
+    run.check_keys();
 }
 
 #[test]

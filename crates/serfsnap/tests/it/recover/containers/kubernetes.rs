@@ -74,6 +74,25 @@ impl Kubernetes {
         }
     }
 
+    /// Describes the pods that exist: not at all, as one object, or as a list. A server that is down keeps crashing.
+    fn pods(&self, servers: &Servers, names: &[&str]) -> String {
+        let exists = |name: &&&str| {
+            let runs = running_server(servers, name).is_ok();
+            runs || (servers.volume(name).is_some() && self.set["spec"]["replicas"] != 0)
+        };
+        let pod = |name: &&str| {
+            let state = if running_server(servers, name).is_ok() { "running" } else { "waiting" };
+            let status =
+                json!({ "phase": "Running", "containerStatuses": [{ "state": { state: {} } }] });
+            json!({ "metadata": { "name": name }, "status": status })
+        };
+        match &names.iter().filter(exists).map(pod).collect::<Vec<_>>()[..] {
+            [] => String::new(),
+            [only] if names.len() == 1 => only.to_string(),
+            items => json!({ "kind": "List", "items": items }).to_string(),
+        }
+    }
+
     fn claim(&self, servers: &Servers, name: &str) -> Result<PathBuf, String> {
         let server = name.strip_prefix(&format!("data-{}-", self.namespace));
         server.and_then(|server| servers.volume(server)).ok_or(format!("claim {name} not found"))
@@ -170,6 +189,9 @@ impl Kubernetes {
                 return Err(format!("statefulset {name} not found"));
             }
             ["get", "statefulset", _, "-o", "json"] => return Ok(line(&self.set.to_string())),
+            ["get", "pod", pods @ .., "--ignore-not-found", "-o", "json"] => {
+                return Ok(line(&self.pods(servers, pods)));
+            }
             ["get", "pvc", name] => drop(self.claim(servers, name)?),
             ["scale", "statefulset", _, "--replicas", count] => {
                 self.scale(servers, count.parse().unwrap());

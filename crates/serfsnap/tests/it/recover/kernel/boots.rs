@@ -144,7 +144,9 @@ fn collect_earlier(site: &Site) -> String {
     let names = site.collect();
     for path in names.split_whitespace().map(|name| site.root().join(name)) {
         let mut facts: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
-        facts["time"] = json!(facts["time"].as_u64().unwrap() - 60);
+        for time in ["time", "last_write"] {
+            facts[time] = json!(facts[time].as_u64().map(|seconds| seconds - 60));
+        }
         fs::write(path, facts.to_string()).unwrap();
     }
     names

@@ -14,6 +14,7 @@ use super::damage::{Harm, Part};
 use super::hidden;
 use super::operator::Operator;
 use super::site::{QUORUM, SLOW, Site, USUAL};
+use super::slips;
 
 /// The times for which a cluster runs on after a crash. In the longer one, Consul may remove the dead voters.
 const AFTERMATHS: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(20)];
@@ -34,6 +35,8 @@ pub(super) const RENAMED: &str = "new-";
 /// A fault. Those of an outage happen in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
+    /// The cluster has had an outage before, whose facts are still in the operator's folder.
+    EarlierOutage,
     /// Consul stores a value in chunks.
     BigValue,
     /// The first server joins anew. The second one is restored from a backup in which the first has no vote yet.
@@ -111,6 +114,10 @@ pub(super) enum Fault {
     Interrupt,
     /// The operator runs `recover`, and has to undo that because of the faults that follow. They change no log.
     Abandon,
+    /// The operator renews the facts of one server, and runs `recover` there. This needs [`Self::EarlierOutage`].
+    OldFolder,
+    /// The operator runs `recover`, and undoes it on only some servers. This may also come before the last fault.
+    HalfUndo,
     /// The cluster is recovered and serves. The faults after this one are a second outage.
     Recover,
 }
@@ -149,10 +156,11 @@ impl Fault {
     pub(super) fn runs_agents(self) -> bool {
         matches!(self, Self::RunAlone | Self::WrongPeers(_) | Self::Restart | Self::Redeploy)
             || matches!(self, Self::Outdate | Self::WriteApart | Self::DeleteLogs)
+            || matches!(self, Self::OldFolder | Self::HalfUndo)
     }
 
     pub(super) fn runs_tool(self) -> bool {
-        matches!(self, Self::Interrupt | Self::Abandon)
+        matches!(self, Self::Interrupt | Self::Abandon | Self::OldFolder | Self::HalfUndo)
     }
 
     pub(super) fn moves(self) -> bool {
@@ -171,7 +179,12 @@ impl Fault {
         match self {
             Self::BigValue => write_big_value(site),
             Self::Promote => promote(site, names[0], names[1]),
-            Self::ColdBackup => back_up_stopped(site, names),
+            Self::ColdBackup => {
+                while_stopped(site, |site| names.iter().for_each(|it| site.back_up(it)))
+            }
+            Self::EarlierOutage => slips::collect_earlier(site),
+            Self::OldFolder => slips::recover_with_old_folder(site),
+            Self::HalfUndo => slips::undo_half_way(site),
             Self::Backup => {
                 for name in names {
                     site.back_up(name);
@@ -286,12 +299,11 @@ impl Fault {
     }
 }
 
-fn back_up_stopped(site: &mut Site<'_>, names: &[&'static str]) {
+/// Stops the running servers for some work, and lets them take writes again.
+pub(super) fn while_stopped(site: &mut Site<'_>, work: impl FnOnce(&Site<'_>)) {
     let running = site.running_servers();
     site.end(&running, Signal::INT);
-    for name in names {
-        site.back_up(name);
-    }
+    work(site);
     site.cluster.start(&running);
     // The first to start finds no other, and autopilot would remove it if none dialled it.
     for name in running.iter().skip(1) {

@@ -7,17 +7,17 @@ use super::damage::Harm::{Cut, Empty, Flip, Remove, Zero};
 use super::damage::Part::{Id, KeyFiles, Keyring, Log, States};
 use super::fault::Fault::{
     self, Abandon, Backup, BigValue, Bootstrap, ClientReturns, CloneId, ColdBackup, Crash, Damage,
-    DeleteLogs, FlipHeader, Fork, HighTerm, Interrupt, LeaderAhead, Leave, LeaveWriting,
-    LeftoverPeers, LongLog, Lose, Move, OldPeers, OtherKey, Outdate, Promote, Quiet, Recover,
-    Redeploy, Rename, Restart, Return, Rotate, RunAlone, Shift, Stale, TermBackup, Twin, Wipe,
-    WriteApart, WrongPeers,
+    DeleteLogs, EarlierOutage, FlipHeader, Fork, HalfUndo, HighTerm, Interrupt, LeaderAhead, Leave,
+    LeaveWriting, LeftoverPeers, LongLog, Lose, Move, OldFolder, OldPeers, OtherKey, Outdate,
+    Promote, Quiet, Recover, Redeploy, Rename, Restart, Return, Rotate, RunAlone, Shift, Stale,
+    TermBackup, Twin, Wipe, WriteApart, WrongPeers,
 };
 use super::outage::Expect::{self, Any, Healthy, Names, Peers, Salvage, Sides, Steps};
 use super::outage::Feature::{
     self, Advertises, AnyOrder, AtOnce, Boots, Client, Compaction, Config, ExpectsThree, Facts,
     HostNames, IgnoresOrder, KeepsDead, KeepsReturned, LeaderCrashes, NamesLost, NoMap, Overlooks,
-    Pastes, Repeats, RepeatsLater, RetryJoin, Secured, Snapshots, StaleAsksFirst, StalestFirst,
-    StopsHalfWay, Stutters, UndoesLater, WrongFlags,
+    Pastes, Rebuilds, Repeats, RepeatsLater, RetryJoin, Secured, Snapshots, StaleAsksFirst,
+    StalestFirst, StopsHalfWay, Stutters, UndoesLater, WrongFlags,
 };
 use super::outage::FlagMistake::{Mistyped, RaftPort, Reversed};
 use super::outage::Resume::{AfterStart, NewFacts, OldFacts};
@@ -150,7 +150,13 @@ const TABLE: &[Row] = &[
     ("high_term",         3, &[(Stale, "s3"), (HighTerm, "s3")],            NO_ORDER,     [Steps, Steps]),
     ("undo_later",        3, &[(Lose, "s2 s3")],                            &[NamesLost, Stutters, UndoesLater], [Peers, Peers]),
     ("swap_later",        3, &[(Rotate, "s1 s2")],                          &[Compaction, Stutters, RepeatsLater], [Peers, Peers]),
+
+    ("rebuilt",           3, &[(Stale, "s2"), (Lose, "s1")],                &[KeepsDead, NamesLost, Boots, StalestFirst, Rebuilds], [Peers, Peers]),
+    ("old_folder",        3, &[(EarlierOutage, ""), (Stale, "s1"), (OldFolder, "")], SLIP, [Any, Any]),
+    ("half_undo",         3, &[(Stale, "s2"), (Damage(Log, Zero), "s1"), (HalfUndo, "")], SLIP, [Any, Any]),
 ];
+
+const SLIP: &[Feature] = &[KeepsDead, StalestFirst, Facts];
 
 const RESTORED_RAN: &[(Fault, &str)] = &[(Outdate, "s1 s2"), (WriteApart, "s1 s2")];
 const TWINS: &[(Fault, &str)] =

@@ -1,10 +1,9 @@
 //! An operator who knows what has happened to the machines, and does only what the tool says.
 
 use std::fs;
-use std::process::Stdio;
 
 use serde_json::Value;
-use test_support::{command, http, unused_host};
+use test_support::{http, unused_host};
 
 use super::attempt::start_too_early;
 use super::fault::{Fault, RENAMED};
@@ -14,7 +13,6 @@ use super::remains::Remains;
 use super::site::Site;
 use super::tool::run;
 use crate::common::offers::{Place, filled_in, follow_all, offered_if, places};
-use crate::common::stderr;
 
 pub(super) const GIVE_UP: &str = "--give-up-snapshot=";
 
@@ -101,12 +99,16 @@ impl Operator {
         let mut careful = self.clone();
         careful.consult(site);
         if careful.doctor_everywhere(site).iter().any(Plan::asks_for_undo) {
-            self.added.push("undo.sh");
-            for script in folders.iter().map(|folder| folder.join("undo.sh")) {
-                let output = command("sh").arg(&script).stdin(Stdio::null()).output().unwrap();
-                site.note(&format!("$ sh {}\n{output:?}", script.display()));
-                if !output.status.success() {
-                    return Err(format!("undo.sh fails: {}", stderr(&output)));
+            self.added.push("--undo");
+            // Machines are recovered in the order of the plan, and one run lists its folders in that of an undo.
+            if site.outage.has(Feature::Facts) {
+                folders.reverse();
+            }
+            for folder in folders {
+                let (code, output) =
+                    run(site, &["recover", "--yes", "--undo"], &[folder.display().to_string()]);
+                if code != 0 {
+                    return Err(format!("the undo exits with {code}: {output}"));
                 }
             }
         }
@@ -129,7 +131,7 @@ impl Operator {
                     |flags: &[String]| run(site, &["recover", "--yes", "--undo", &path], flags);
                 let (mut code, mut output) = undo(&[]);
                 // Neither offer gives up a write: no server has started since, or this one has no new entries.
-                let harmless = ["\nIf no server has started since", "this server has none\n"];
+                let harmless = ["has started since the recovery", "this server has none\n"];
                 if harmless.iter().any(|offer| output.contains(offer)) {
                     let consent = output.split_whitespace().last().unwrap().replace('\'', "");
                     (code, output) = undo(&[consent]);
@@ -163,7 +165,7 @@ impl Operator {
             let (code, output) = run(site, &["doctor"], arguments);
             (code.try_into().unwrap(), output)
         };
-        follow_all(&doctor, &unaware.arguments(site)).map(drop)
+        follow_all(&doctor, &unaware.arguments_of_doctor(site)).map(drop)
     }
 
     /// Fails if the tool has suggested moves after which its plan has a server with a log at a wrong address.
@@ -194,7 +196,7 @@ impl Operator {
     ///
     /// Without either, adds `--config` if the refusal names that.
     fn paste(&mut self, site: &Site<'_>, plan: &Plan) -> Option<&'static str> {
-        let output = run(site, &["doctor"], &self.arguments(site)).1;
+        let output = run(site, &["doctor"], &self.arguments_of_doctor(site)).1;
         let mut offers = offered_if(&output, |place| is_true(site, place));
         // Whose data counts is the one thing that no output can tell.
         let chosen = choose_side(site, plan);
@@ -234,7 +236,9 @@ impl Operator {
         let has_flag =
             |offer: &Value| offer["command"].as_str().is_some_and(|it| it.contains(GIVE_UP));
         let is_new_choice = self.given_up.is_none() && list(&plan.0["offers"]).any(has_flag);
-        if site.outage.has(Feature::Pastes) || is_new_choice {
+        // The facts are always new here.
+        let asks_if_restored = plan.refusal().contains("or these servers were restored");
+        if site.outage.has(Feature::Pastes) || is_new_choice || asks_if_restored {
             return self.paste(site, plan);
         }
         if self.overlooked.take().is_some() {
@@ -328,7 +332,7 @@ impl Operator {
     }
 
     pub(super) fn doctor(&self, site: &Site<'_>) -> Plan {
-        doctor(site, &self.arguments(site))
+        doctor(site, &self.arguments_of_doctor(site))
     }
 
     /// Runs `doctor` as before, and then on each machine, with its directory and with new facts of all.
@@ -383,6 +387,15 @@ impl Operator {
         site.machines.iter().filter(|name| Some(**name) != self.overlooked)
     }
 
+    /// Returns the arguments with which `doctor` sees only one directory, if each machine does.
+    ///
+    /// With host names of their own, it already takes all facts for those of other machines.
+    fn arguments_of_doctor(&self, site: &Site<'_>) -> Vec<String> {
+        let is_apart = site.outage.has(Feature::Facts) && !site.outage.has(Feature::HostNames);
+        let own = self.given(site).next().filter(|_| is_apart).map(|name| (*name).to_owned());
+        self.arguments(site).into_iter().chain(own).collect()
+    }
+
     /// Returns the flags and the inputs of `doctor` and `recover`, and writes the files that they name.
     fn arguments(&self, site: &Site<'_>) -> Vec<String> {
         let mut arguments = self.flags();
@@ -416,7 +429,7 @@ impl Operator {
     }
 
     /// Writes the facts of a machine, and returns the name of their file.
-    fn facts_file(&self, site: &Site<'_>, name: &str) -> String {
+    pub(super) fn facts_file(&self, site: &Site<'_>, name: &str) -> String {
         let file = format!("{name}.json");
         fs::write(site.path(&file), self.facts(site, name)).unwrap();
         file

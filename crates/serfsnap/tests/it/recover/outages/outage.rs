@@ -79,6 +79,8 @@ pub(super) enum Feature {
     UndoesLater,
     /// After `recover`, all machines boot before the operator can keep a start order. The stalest comes first.
     Boots,
+    /// Each lost machine is rebuilt with its address and an empty disk, and boots before the others.
+    Rebuilds,
     /// The operator runs `doctor` after `recover`, and starts the agents as that output says.
     AsksAgain,
     /// Of two sides, the operator keeps the one with the servers that have returned, or were restored or cloned.

@@ -33,7 +33,7 @@ impl Plan {
     }
 
     pub(super) fn asks_for_undo(&self) -> bool {
-        ["--undo", "undo.sh"].iter().any(|word| self.refusal().contains(word))
+        self.refusal().contains("--undo")
     }
 
     /// Returns whether these flags have the consent of an offer that says which writes they lose.

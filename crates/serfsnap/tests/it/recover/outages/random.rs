@@ -67,17 +67,82 @@ const SLIPS: [(Feature, u64); 4] = [
 /// The number of outages of which one has faults that hide writes, in place of those of [`FAULTS`].
 const HIDING: u64 = 6;
 
+/// The number of the other outages of which one has a stale server and slips, in place of those faults.
+const SLIPPING: u64 = 5;
+
 /// Returns the outage of a seed.
 pub(super) fn outage(seed: u64) -> Outage {
     let (outage, rng) = (draw_outage(seed), &mut Rng::new(seed.rotate_left(16)));
-    let mut outage = if rng.one_in(HIDING) { with_hidden_writes(rng, outage) } else { outage };
+    let hides = rng.one_in(HIDING);
+    let mut outage = if hides { with_hidden_writes(rng, outage) } else { outage };
     draw_high_term(rng, &mut outage);
     outage.features.extend(SLIPS.iter().filter(|(_, many)| rng.one_in(*many)).map(|pair| pair.0));
+    if !hides {
+        draw_slips(&mut Rng::new(seed.rotate_left(48)), &mut outage);
+    }
     if outage.has(Feature::Boots) && !outage.has(Feature::AtOnce) {
         outage.features.retain(|feature| *feature != Feature::StalestFirst);
         outage.features.push(Feature::StalestFirst);
     }
     outage
+}
+
+/// Adds facts of an earlier outage, an undo that stops half way, and rebuilt machines.
+///
+/// They do harm only beside a stale log, so some outages get one, and more of them.
+fn draw_slips(rng: &mut Rng, outage: &mut Outage) {
+    use Feature::{Boots, Facts, KeepsDead, NamesLost, Rebuilds};
+    let is_stale = rng.one_in(SLIPPING);
+    if is_stale {
+        replace_with_stale(rng, outage);
+    }
+    if outage.servers == 1 || outage.rounds().len() > 1 {
+        return;
+    }
+    let mut is_drawn = || if is_stale { !rng.one_in(3) } else { rng.one_in(6) };
+    let (has_old_facts, undoes, rebuilds) = (is_drawn(), is_drawn(), is_drawn());
+    let slips = [has_old_facts.then_some(Fault::OldFolder), undoes.then_some(Fault::HalfUndo)];
+    let slips = rng.shuffled(slips.into_iter().flatten().collect());
+    outage.faults.splice(..0, has_old_facts.then_some((Fault::EarlierOutage, Vec::new())));
+    outage.faults.extend(slips.into_iter().map(|slip| (slip, Vec::new())));
+    let round = Round(&outage.faults);
+    // Such machines could begin a cluster of their own, which the manual forbids.
+    let may_begin = round.has(|fault| fault == Bootstrap) || outage.has(Feature::ExpectsThree);
+    let mut added = Vec::from_iter(is_stale.then_some(KeepsDead));
+    added.extend(has_old_facts.then_some(Facts));
+    if rebuilds && round.has(|fault| fault == Lose) && !may_begin {
+        added.extend([Rebuilds, Boots]);
+        added.extend((!outage.has(Feature::Pastes)).then_some(NamesLost));
+    }
+    added.retain(|feature| !outage.has(*feature));
+    outage.features.extend(added);
+}
+
+/// Replaces the faults by a server that has missed writes, and often the loss of another log that has them.
+fn replace_with_stale(rng: &mut Rng, outage: &mut Outage) {
+    use Feature::{
+        AtOnce, ExpectsThree, KeepsReturned, LeaderCrashes, Pauses, StaleAsksFirst, StalestFirst,
+    };
+    outage.servers = [3, 3, 3, 5][rng.index(4)];
+    let servers = rng.shuffled(SERVERS[..outage.servers].to_vec());
+    let (stale, gone) = (servers[..1].to_vec(), servers[1..=outage.servers / 2].to_vec());
+    outage.faults = vec![(Stale, stale)];
+    outage
+        .faults
+        .extend([None, Some(Lose), Some(Damage(Log, Zero))][rng.index(3)].map(|it| (it, gone)));
+    outage.features.retain(|it| {
+        !matches!(
+            it,
+            AtOnce
+                | Pauses
+                | StaleAsksFirst
+                | StalestFirst
+                | LeaderCrashes
+                | KeepsReturned
+                | ExpectsThree
+        ) && !matches!(it, Feature::StopsHalfWay(_) | Feature::WrongFlags(_) | Feature::HostNames)
+    });
+    outage.features.push(StalestFirst);
 }
 
 /// Often lets a server that has missed writes, or whose log is damaged, have lost many elections before.

@@ -11,6 +11,7 @@ use super::outage::Feature;
 use super::plan::{Plan, agent};
 use super::remains::Remains;
 use super::site::{SLOW, Site, USUAL};
+use super::slips;
 
 /// The time that an agent gets to dial the nodes of its snapshot, which it does after its ports are open.
 const REJOIN: Duration = Duration::from_secs(5);
@@ -25,12 +26,18 @@ pub(super) fn start(site: &mut Site<'_>, plan: &Plan) -> Result<(), String> {
     let slow = if site.outage.has(Feature::StaleAsksFirst) { ahead(site) } else { Vec::new() };
     site.set_timeouts(&slow, SLOW);
     let [first, later] = groups(site, plan);
+    let rebuilt = slips::rebuild(site);
+    // If the tool has not been told of the loss, it cannot protect a boot.
+    if plan.0["restored"] != "ask" && !plan.asks_to_prevent_boot() {
+        site.start_at_once(&rebuilt);
+    }
     start_servers(site, plan, first.clone(), &mut joins)?;
     if !holds_within(TIMEOUT, || first.iter().any(|name| site.load.write(&site.cluster[name]))) {
         return Err("the first servers elect no leader".to_owned());
     }
     start_servers(site, plan, later, &mut joins)?;
     start_in_turn(site, plan.group("clients"), &mut joins)?;
+    slips::add_rebuilt(site, &rebuilt)?;
     site.set_timeouts(&slow, USUAL);
     match site.machines.iter().find(|name| !site.cluster[name].is_running()) {
         Some(name) => Err(format!("the plan does not start {name}")),

@@ -46,7 +46,8 @@ const OF_PACKAGED_CONSUL: &[Layout] = &[
     // A package, also beside the leftovers of Puppet, and with flags for all but the services.
     Layout("/opt/consul", &[OF_PACKAGE, ("/etc/consul.d/server.json", CONSUL)], &[]),
     Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL)], &[(MANAGED.0, OLD_CONSUL)]),
-    Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL)], &[(MANAGED.0, "{")]),
+    // A unit of systemd that needs its file to exist.
+    Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL), (OF_PACKAGE.0, "")], &[]),
     Layout("/opt/consul", &[SHOP], &[]),
     // A job of Nomad that names the directory.
     Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL)], &[("/etc/nomad/job.hcl", UNQUOTED)]),
@@ -73,7 +74,6 @@ const OF_NOMAD: &[Layout] = &[
     ),
     // Puppet, and a container that mounts its configuration.
     Layout("/opt/nomad", &[("/etc/nomad/config.hcl", NOMAD)], &[]),
-    Layout("/opt/nomad", &[("/etc/nomad/config.hcl", NOMAD)], &[("/etc/nomad.d/a.hcl", JOB)]),
 ];
 
 #[test]
@@ -126,6 +126,12 @@ fn a_faulty_file_beside_a_whole_configuration_is_a_question_whose_command_leads_
             Layout("/opt/nomad/data", &[OWN_NOMAD], &[("/etc/nomad.d/template.hcl", TEMPLATE)]),
             Layout("/opt/nomad", &[("/etc/nomad/a.hcl", NOMAD)], &[(OWN_NOMAD.0, UNQUOTED)]),
             Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL)], &[(MANAGED.0, UNQUOTED)]),
+            Layout(
+                "/opt/nomad",
+                &[("/etc/nomad/config.hcl", NOMAD)],
+                &[("/etc/nomad.d/a.hcl", JOB)],
+            ),
+            Layout("/opt/consul", &[("/etc/consul.d/a.json", CONSUL)], &[(MANAGED.0, "{")]),
             Layout("/opt/consul", &[MANAGED], &[(SHOP.0, "{\"service\": ")]),
             // The agent may load either folder, and one would take it to another datacenter.
             Layout(
@@ -152,109 +158,80 @@ fn a_faulty_file_beside_a_whole_configuration_is_a_question_whose_command_leads_
 }
 
 #[test]
-fn an_agent_would_exit_if_it_needs_the_faulty_file() {
-    const CLIENT: File = ("/etc/nomad.d/a.hcl", "data_dir = \"/opt\", client { enabled = true }");
-    const BROKEN: File = ("/etc/nomad.d/b.hcl", "data_dir = \"$data\"\nname = s$n");
+fn no_directory_beside_a_faulty_file_will_serve_until_its_files_are_named() {
+    const ROLE: File = ("/etc/nomad.d/server.hcl", NOMAD_SERVER);
+    const OTHER: File = (OWN_NOMAD.0, "data_dir = \"/opt/other\", server { enabled = true }");
+    const BASE: &str = "/etc/nomad.d/base.hcl";
+    let faults =
+        ["", "\0\0\0\0", "log_level = \"IN", "data-dir = \"$data\"", UNQUOTED, "region = [1]"];
+    Site::test(|site| {
+        for (data, faulty, others) in [
+            ("/opt/new-nomad", BASE, &[][..]),
+            ("/opt/new-nomad", BASE, &[ROLE]),
+            ("/opt/new-nomad", BASE, &[OTHER]),
+            ("/opt/nomad/data", BASE, &[ROLE]),
+            ("/opt/new-consul", "/etc/consul.d/a.hcl", &[]),
+            ("/opt/consul", "/etc/consul/a.hcl", &[SHOP]),
+            ("/opt/consul", "/etc/consul/a.hcl", &[OF_PACKAGE]),
+        ] {
+            for fault in
+                faults.into_iter().filter(|it| data.contains("nomad") || !it.contains("region"))
+            {
+                let files = [&[(faulty, fault)], others].concat().leak();
+                for n in ALL {
+                    site.install(Layout(data, &[], if n == 1 { files } else { &[] }), n, 1);
+                    site.on(n, &format!("serfsnap facts {data} > s{n}.json"), 0);
+                }
+                let text = site.printed("operator", "serfsnap doctor s?.json", 2);
+                assert!(text.contains(faulty), "{files:?}: {text}");
+                let facts = pasted(&text, "serfsnap facts --config");
+                assert!(!facts.contains(faulty), "{text}");
+                site.on(1, &format!("serfsnap facts --config /dev/null {data} > s1.json"), 0);
+                site.on(1, "serfsnap doctor s?.json", 0);
+            }
+        }
+    });
+}
+
+#[test]
+fn a_fault_that_is_newer_than_the_facts_counts() {
+    for_each_layout(&[Layout("/opt/new-nomad", &[], &[])], |site, layout| {
+        site.install(layout, 1, 1);
+        site.on(1, &format!("serfsnap facts {} > s1.json", layout.0), 0);
+        let doctor = format!("serfsnap doctor {LOST} s1.json");
+        let text = site.on(
+            1,
+            &format!("mkdir /etc/nomad.d; echo '{{' > /etc/nomad.d/a.json; {doctor}"),
+            2,
+        );
+        assert!(text.contains("no longer match"), "{text}");
+    });
+}
+
+#[test]
+fn an_agent_would_exit_on_the_files_of_its_package_unless_it_loads_others() {
+    const BOOTSTRAP: &str =
+        r#"{"data_dir": "$data", "datacenter": "north", "server": true, "bootstrap": true}"#;
+    const SERVER: &str =
+        r#"{"data_dir": "$data", "datacenter": "north", "server": true, "bootstrap_expect": 3}"#;
     for_each_layout(
         &[
-            Layout("/opt/nomad/data", &[], &[BROKEN, ("/etc/nomad.d/c.hcl", NOMAD_SERVER)]),
-            Layout("/opt/nomad/data", &[], &[CLIENT, BROKEN]),
-            Layout("/opt/consul", &[], &[(MANAGED.0, "{\n\"data_dir\": \"$data\" a"), SHOP]),
+            Layout("/opt/nomad/data", &[], &[(OWN_NOMAD.0, "data_dir = \"$data\"\nname = s$n")]),
+            Layout(
+                "/opt/consul",
+                &[],
+                &[("/etc/consul/bootstrap.json", BOOTSTRAP), ("/etc/consul/server.json", SERVER)],
+            ),
         ],
         |site, layout| {
             site.install(layout, 1, 1);
             let text = site.on(1, &format!("serfsnap doctor {LOST} {}", layout.0), 1);
-            assert!(text.contains("would exit"), "{text}");
+            assert!(
+                text.contains("would exit") && text.contains("name those with --config"),
+                "{text}"
+            );
         },
     );
-}
-
-#[test]
-fn a_faulty_file_counts_for_each_directory_that_it_names() {
-    const NEW: &str = "/opt/new";
-    const A: &str = "/etc/nomad.d/a.hcl";
-    const B: &str = "/etc/nomad.d/b.hcl";
-    const OLD: &str = "data_dir = \"/opt/nomad\", server { enabled = true }";
-    const BELOW: &str = "data_dir = \"/opt/nomad\"\nserver {\ndata_dir = $data/server\n}";
-    const IN_ONE_LINE: &str = r#"{"data_dir": "/opt/nomad", "server": {"data_dir": $data/server}}"#;
-    const OLD_OF_PACKAGE: File =
-        (OF_PACKAGE.0, "data_dir = \"/opt/consul\"\ndatacenter = \"north\"\nserver = true");
-    for_each_layout(
-        &[
-            Layout(NEW, &[], &[(B, UNQUOTED), (A, OLD)]),
-            Layout(NEW, &[], &[(A, UNQUOTED), (B, OLD)]),
-            Layout(NEW, &[], &[(B, UNQUOTED), (A, "data_dir = \"/opt/nomad\"")]),
-            Layout(NEW, &[], &[(A, "data_dir = \"$data\", region = [1]"), (B, OLD)]),
-            Layout(NEW, &[], &[(A, "data_dir = \"/opt/nomad\"\ndata_dir = $data")]),
-            Layout(NEW, &[], &[(A, BELOW)]),
-            Layout(NEW, &[], &[(A, IN_ONE_LINE)]),
-            Layout("/var/lib/consul", &[], &[(MANAGED.0, "{\"data_dir\": $data}"), OLD_OF_PACKAGE]),
-        ],
-        |site, layout| {
-            site.install(layout, 1, 1);
-            site.on(1, &format!("serfsnap facts {} > s1.json", layout.0), 0);
-            for (host, input) in [("s1", layout.0), ("operator", "s1.json")] {
-                let text = site.printed(host, &format!("serfsnap doctor {LOST} {input}"), 1);
-                let fatal = format!("would exit: {}, line ", layout.2[0].0);
-                assert!(text.contains(&fatal), "{layout:?}: {text}");
-            }
-        },
-    );
-}
-
-#[test]
-fn a_faulty_file_of_a_second_agent_is_a_question_for_the_first() {
-    const SYNTAX: File = ("/etc/nomad.d/z.hcl", "data_dir = \"/opt/nomad\"\nname = second");
-    const SETTING: File = (SYNTAX.0, "data_dir = \"/opt/nomad\"\nregion = [1]");
-    for_each_layout(
-        &[
-            Layout("/opt/new", &[OWN_NOMAD], &[SYNTAX]),
-            Layout("/opt/new", &[OWN_NOMAD], &[SETTING]),
-        ],
-        |site, layout| {
-            site.install(layout, 1, 1);
-            let text = site.on(1, &format!("serfsnap doctor {LOST} {}", layout.0), 2);
-            assert!(text.contains("z.hcl, line 2"), "{text}");
-            site.on(1, pasted(&text, "serfsnap doctor "), 1);
-        },
-    );
-}
-
-#[test]
-fn a_faulty_file_that_names_no_directory_is_a_warning_without_a_whole_configuration() {
-    const OLD: File = (OWN_NOMAD.0, "data_dir = \"/opt/nomad\", server { enabled = true }");
-    const TYPO: File = ("/etc/nomad.d/z.hcl", "data_dir = /opt/nwe");
-    const MANAGED_TYPO: File = (MANAGED.0, "{\"data_dir\": /opt/consl}");
-    const PART: File = (OF_PACKAGE.0, "data_dir = \"$data\"\ndatacenter = \"north\"");
-    for_each_layout(
-        &[
-            Layout("/opt/new", &[], &[TYPO, OLD]),
-            Layout("/opt/consul", &[], &[MANAGED_TYPO]),
-            Layout("/opt/consul", &[SHOP], &[MANAGED_TYPO]),
-            Layout("/opt/consul", &[PART], &[MANAGED_TYPO]),
-        ],
-        |site, layout| {
-            for n in ALL {
-                site.install(layout, n, 1);
-                site.on(n, &format!("serfsnap facts {} > s{n}.json", layout.0), 0);
-            }
-            let text = site.printed("operator", "serfsnap doctor s?.json", 0);
-            assert!(text.contains("was not read"), "{layout:?}: {text}");
-            assert_eq!(text.matches(layout.2[0].0).count(), 1, "{layout:?}: {text}");
-        },
-    );
-}
-
-#[test]
-fn a_faulty_file_of_another_directory_is_still_named() {
-    const OTHER: File = (OWN_NOMAD.0, "data_dir = \"/opt/nomad\", server { enabled = true }");
-    const FAULTY: File = ("/etc/nomad.d/z.hcl", "data_dir = /opt/nomad\ndata_dir = /opt");
-    for_each_layout(&[Layout("/opt/new", &[], &[OTHER, FAULTY])], |site, layout| {
-        site.install(layout, 1, 1);
-        let text = site.on(1, &format!("serfsnap doctor {LOST} {}", layout.0), 1);
-        assert!(text.contains("; it is not used") && !text.contains("would exit"), "{text}");
-        assert_eq!(text.matches(FAULTY.0).count(), 1, "{text}");
-    });
 }
 
 #[test]
