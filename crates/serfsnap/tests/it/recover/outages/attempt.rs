@@ -94,10 +94,13 @@ pub(super) fn restart(site: &mut Site<'_>) {
 }
 
 /// Starts all agents with the pauses of the operator, and stops them once they confirm a write or seem unable to.
-pub(super) fn start_too_early(site: &mut Site<'_>) {
+///
+/// `examine` gets the agents while they still run.
+pub(super) fn start_too_early(site: &mut Site<'_>, examine: impl FnOnce(&mut Site<'_>)) {
     site.start_all(true);
     let has_written = site.confirms_write_within(RESTART);
     site.note(&format!("started too early, a write is confirmed: {has_written}"));
+    examine(site);
     site.stop_all();
 }
 

@@ -365,7 +365,7 @@ impl Operator {
         match resume {
             Resume::OldFacts => return finish(site, &calls),
             Resume::NewFacts => {}
-            Resume::AfterStart => start_too_early(site),
+            Resume::AfterStart => start_too_early(site, |_| ()),
         }
         self.consult(site);
         self.recover(site)

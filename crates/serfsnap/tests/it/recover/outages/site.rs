@@ -53,6 +53,8 @@ pub(super) struct Site<'a> {
     pub(super) remains: BTreeMap<&'static str, Remains>,
     /// Confirmed writes that a fault has hidden or shredded. A recovery may drop them only with the operator's consent.
     pub(super) endangered: BTreeSet<String>,
+    /// Confirmed writes that a leader has lacked after a slip with the tool.
+    pub(super) dropped: BTreeSet<String>,
     /// The agents that have exited by themselves since they were last started.
     pub(super) exited: BTreeSet<&'static str>,
     /// Whether a leader was killed while a server caught up.
@@ -77,6 +79,7 @@ impl<'a> Site<'a> {
             ids: BTreeMap::new(),
             void_ids: BTreeSet::new(),
             endangered: BTreeSet::new(),
+            dropped: BTreeSet::new(),
             exited: BTreeSet::new(),
             leader_has_crashed: false,
             was_apart: false,

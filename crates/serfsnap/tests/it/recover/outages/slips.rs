@@ -2,13 +2,14 @@
 
 use std::fs;
 
-use test_support::{TIMEOUT, holds_within, paths_in};
+use test_support::{Agent, TIMEOUT, holds_within, paths_in};
 
 use super::attempt::start_too_early;
 use super::damage::{Harm, Part};
 use super::fault::{Fault, while_stopped};
+use super::load::PREFIX;
 use super::operator::Operator;
-use super::outage::Feature;
+use super::outage::{Feature, SERVERS};
 use super::remains::Remains;
 use super::site::Site;
 use super::tool::run;
@@ -120,7 +121,9 @@ fn on_own_machine<T>(site: &Site<'_>, own: &str, work: impl FnOnce() -> T) -> T 
     result
 }
 
-/// Lets all machines boot, if that would have been harmless without the tool. What they confirm must stay, too.
+/// Lets all machines boot, if that would have been harmless without the tool.
+///
+/// No leader may lack a confirmed write then, and what they confirm must stay, too.
 fn boot(site: &mut Site<'_>) {
     use Fault::{
         Crash, Damage, EarlierOutage, HalfUndo, LeaderAhead, Lose, Move, OldFolder, Stale,
@@ -131,9 +134,17 @@ fn boot(site: &mut Site<'_>) {
             Stale | Crash | LeaderAhead | Lose | Move | EarlierOutage | OldFolder | HalfUndo
         ) || matches!(fault, Damage(Part::Log, Harm::Zero))
     };
-    if !site.round.has(|fault| !is_harmless(fault)) {
-        let earlier = site.load.confirmed().len();
-        start_too_early(site);
-        site.endangered.extend(site.load.confirmed().split_off(earlier));
+    if site.round.has(|fault| !is_harmless(fault)) {
+        return;
     }
+    let (earlier, due) = (site.load.confirmed().len(), site.writes_of(&SERVERS));
+    start_too_early(site, |site| {
+        let leads = |server: &&Agent| server.raft().0 == "Leader";
+        let servers = site.running_servers().into_iter().map(|name| &site.cluster[name]);
+        let leaders = servers.filter(leads).filter(|it| it.put("probe", "boot")).filter(leads);
+        let copies: Vec<_> = leaders.filter_map(|leader| leader.own_keys(PREFIX)).collect();
+        site.dropped
+            .extend(due.into_iter().filter(|key| copies.iter().any(|it| !it.contains(key))));
+    });
+    site.endangered.extend(site.load.confirmed().split_off(earlier));
 }

@@ -111,6 +111,10 @@ fn recover(
     if site.remains.values().all(|remains| remains.end.is_none()) {
         return Err((Failure::NothingLeft, "no log and no snapshot is intact".to_owned()));
     }
+    if let Some(key) = site.dropped.first() {
+        report.writes[2] = site.dropped.len();
+        return Err((Failure::LostWrites, format!("after a slip, a leader lacks {key}")));
+    }
     let mut operator = Operator::new(site);
     operator.recover_with_wrong_flags(site).map_err(wrong)?;
     if site.round.has(|fault| fault == Fault::Abandon) {
