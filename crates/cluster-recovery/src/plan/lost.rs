@@ -212,7 +212,8 @@ pub(super) fn missing(draft: &Draft<'_>, voter: &Server) -> Missing {
 /// Lists voters for a sentence. A name or an address that may mean another server gives way to the id.
 pub(super) fn described(draft: &Draft<'_>, voters: &[Missing]) -> String {
     let describe = |voter: &Missing| {
-        let id: String = voter.id.chars().take(MIN_PREFIX).collect();
+        // A `peers.json` by hand can have names or addresses in place of ids.
+        let id = if is_id(&voter.id) { &voter.id[..MIN_PREFIX] } else { &voter.id };
         let is_successor = |agent: &Agent<'_>| {
             let has_name = voter.name.is_some() && agent.name == voter.name;
             agent.log.is_some()
