@@ -56,12 +56,19 @@ pub(super) fn undo_half_way(site: &mut Site<'_>) {
     }
     let further = if site.outage.is_named() { 0 } else { site.rng.index(order.len().max(2) - 1) };
     let mut undone = Vec::new();
-    for name in order.into_iter().take(1 + further) {
-        if on_own_machine(site, name, || undo(site, name, &undone)) {
-            undone.push(name);
+    let mut undo_on = |site: &Site<'_>, names: &[&'static str]| {
+        for name in names {
+            if on_own_machine(site, name, || undo(site, name, &undone)) {
+                undone.push(name);
+            }
         }
-    }
+    };
+    undo_on(site, &order[..=further]);
     boot(site);
+    if Operator::new(site).consult(site).asks_for_undo() {
+        // Each round undoes at least the server that must come first.
+        undo_on(site, &order.repeat(order.len()));
+    }
 }
 
 /// Returns the lost machines that were rebuilt with their addresses and empty disks.

@@ -180,7 +180,7 @@ fn check_recover(
 ) -> Result<(), String> {
     // After an earlier run, `recover` may repeat the plan of its journal.
     let has_run =
-        site.outage.flag_mistake().is_some() || site.round.has(|fault| fault == Fault::Interrupt);
+        site.outage.flag_mistake().is_some() || site.round.has(|fault| matches!(fault, Fault::Interrupt | Fault::HalfUndo));
     // With new facts, the plan has only the steps that are left.
     let is_whole = site.outage.resume().is_none_or(|resume| resume == Resume::OldFacts);
     if is_whole && !has_run && !done.equals(plan) {
