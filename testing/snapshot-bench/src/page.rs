@@ -39,7 +39,8 @@ fn block(page: &str, name: &str) -> Option<Range<usize>> {
 fn table(scores: &[&Score]) -> String {
     let row = |score: &&Score| {
         let Score { what, ours, baseline, .. } = score;
-        let compared = baseline.as_ref().filter(|(_, other)| other.unit == ours.unit);
+        let has_ratio = |other: &Amount| other.unit == ours.unit && ours.samples.median() > 0.0;
+        let compared = baseline.as_ref().filter(|(_, other)| has_ratio(other));
         let ratio = compared.map(|(_, other)| advantage(ours, other).to_string());
         let baseline = baseline.as_ref().map(|(name, amount)| format!("{name}: {amount}"));
         let [baseline, ratio] = [baseline, ratio].map(Option::unwrap_or_default);
@@ -126,6 +127,19 @@ mod tests {
             };
             assert!(table(&[&score]).ends_with(&format!("| {ratio} |\n")), "{score}");
         }
+    }
+
+    #[test]
+    fn a_figure_of_zero_has_no_ratio() {
+        let amount = |figure| Unit::Share.of(Samples::new(vec![figure]));
+        let score = Score {
+            what: "loss".to_owned(),
+            ours: amount(0.0),
+            baseline: Some(("other", amount(0.5))),
+            reached: amount(0.0),
+            goal: Goal::AtMost(0.0),
+        };
+        assert!(table(&[&score]).ends_with(") |  |\n"), "{}", table(&[&score]));
     }
 
     #[test]

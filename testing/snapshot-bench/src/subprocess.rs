@@ -75,6 +75,7 @@ pub(crate) fn handle(arguments: &[&str]) -> Outcome {
         ["rejoiner", log] => rejoiner(log),
         ["rewrite", log, plain] => rewrite(log, plain),
         ["record", events, log, at_a_time] => record::burst(events, log, at_a_time.parse()?),
+        ["wrong", events, log] => record::wrong(events, log),
         ["joins", events, log] => record::joins(events, log),
         ["paced", pause_ms, log] => record::steadily(pause_ms.parse()?, log),
         ["load", rate, seconds, log] => record::load(rate.parse()?, seconds.parse()?, log),

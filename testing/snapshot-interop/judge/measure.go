@@ -26,7 +26,7 @@ const writeBuffer = 4096
 //
 //	judge measure replay FILE TIMES    mean time to open and read FILE, and the peak memory of the process
 //	judge measure rejoin FILE          the peak memory of a process that opens FILE and lists its nodes, as an agent does
-//	judge measure burst EVENTS FILE    records the lines of EVENTS as events without a pause, and counts those in FILE
+//	judge measure burst EVENTS FILE    records the lines of EVENTS as events without a pause
 //	judge measure joins EVENTS FILE    records the joins of EVENTS, 1,000 in each event, until all are synced
 //	judge measure paced MS FILE        records a join each MS milliseconds until its input ends; the name has the time
 func measure(arguments []string) error {
@@ -106,13 +106,7 @@ func measureBurst(source, path string) error {
 	time.Sleep(drainTime)
 	close(shutdown)
 	snapshotter.Wait()
-	file, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	// Matches `alive: ` and `not-alive: `. The other lines are clocks, which the library adds.
-	kept := bytes.Count(file, []byte("alive: "))
-	fmt.Printf("seconds %.9f\nevents %d\nkept %d\n", took.Seconds(), len(events), kept)
+	fmt.Printf("seconds %.9f\nevents %d\n", took.Seconds(), len(events))
 	return nil
 }
 

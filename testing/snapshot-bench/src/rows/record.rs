@@ -18,19 +18,16 @@ pub(super) fn burst(bench: &Bench) -> Outcome<Results> {
     let events = Names { bytes: 39 }.flapping(events, nodes, SEED);
     let events = bench.input("events", &events)?;
     let log = bench.path("log");
-    let ours = |at_a_time: &str| {
-        let figures = subprocess::run("record", &[&events, &log, &at_a_time])?;
+    let judge = |figures: Figures| {
+        let wrong = subprocess::run("wrong", &[&events, &log])?.value("share")?;
         fs::remove_file(&log)?;
-        let rate = figures.value("events")? / figures.value("seconds")?;
-        Ok([rate, figures.value("wrong_nodes")?])
+        Ok([figures.value("events")? / figures.value("seconds")?, wrong])
     };
-    let [[ours, wrong], [together, also_wrong], [serf, lost]] = interleaved::measure(
+    let ours = |at_a_time: &str| judge(subprocess::run("record", &[&events, &log, &at_a_time])?);
+    let [[ours, wrong], [together, also_wrong], [serf, wrong_in_serf]] = interleaved::measure(
         bench.rounds(),
         [&mut || ours("1"), &mut || ours("64"), &mut || {
-            let figures = Figures::of(&mut bench.serf("burst", &[&events, &log])?)?;
-            fs::remove_file(&log)?;
-            let rate = figures.value("events")? / figures.value("seconds")?;
-            Ok([rate, 1.0 - figures.value("kept")? / figures.value("events")?])
+            judge(Figures::of(&mut bench.serf("burst", &[&events, &log])?)?)
         }],
     )?;
     let wrong = if also_wrong.max() > wrong.max() { also_wrong } else { wrong };
@@ -51,9 +48,9 @@ pub(super) fn burst(bench: &Bench) -> Outcome<Results> {
         },
         Score {
             what: "nodes with a wrong state in the file after a burst".to_owned(),
-            reached: Unit::Number.of(wrong.clone()),
-            ours: Unit::Number.of(wrong),
-            baseline: Some(("events lost by Serf", Unit::Share.of(lost))),
+            reached: Unit::Share.of(wrong.clone()),
+            ours: Unit::Share.of(wrong),
+            baseline: Some(("Serf", Unit::Share.of(wrong_in_serf))),
             goal: Goal::AtMost(0.0),
         },
     ];

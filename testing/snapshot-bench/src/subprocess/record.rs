@@ -25,8 +25,7 @@ const RATE_TIME: Duration = Duration::from_secs(1);
 /// Records events without a pause, `at_a_time` per call, and waits only for the close.
 pub(super) fn burst(events: &str, log: &str, at_a_time: usize) -> Outcome {
     let source = fs::read(events)?;
-    let lines: Vec<Record<'_>> =
-        Lines::new(&source).map(|line| line.record()).collect::<Result<_, _>>()?;
+    let lines = records(&source)?;
     let options = Options::new().durability(Durability::Interval(Duration::from_secs(5)));
     let (snapshotter, _) = options.open(log)?;
     let start = Instant::now();
@@ -46,15 +45,22 @@ pub(super) fn burst(events: &str, log: &str, at_a_time: usize) -> Outcome {
     snapshotter.close().wait(TIME_LIMIT)?;
     println!("seconds {:.9}\nevents {}", took.as_secs_f64(), lines.len());
     println!("overflows {}\nrewrites {}", stats.overflows, stats.rewrites);
-    println!("wrong_nodes {}", wrong_nodes(&lines, log)?);
+    Ok(())
+}
+
+/// Prints the share of the nodes that have a wrong state in a log, which any library has written for these events.
+pub(super) fn wrong(events: &str, log: &str) -> Outcome {
+    let source = fs::read(events)?;
+    let lines = records(&source)?;
+    let (right, all) = right_nodes(&lines, log)?;
+    println!("share {}", (all - right) as f64 / all as f64);
     Ok(())
 }
 
 /// Records joins, 1,000 per call, until all are synced.
 pub(super) fn joins(events: &str, log: &str) -> Outcome {
     let source = fs::read(events)?;
-    let lines: Vec<Record<'_>> =
-        Lines::new(&source).map(|line| line.record()).collect::<Result<_, _>>()?;
+    let lines = records(&source)?;
     let (snapshotter, _) = Options::new().open(log)?;
     let start = Instant::now();
     for lines in lines.chunks(1000) {
@@ -63,7 +69,7 @@ pub(super) fn joins(events: &str, log: &str) -> Outcome {
     }
     snapshotter.close().wait(TIME_LIMIT)?;
     println!("seconds {:.9}", start.elapsed().as_secs_f64());
-    println!("kept {}", lines.len() - wrong_nodes(&lines, log)?);
+    println!("kept {}", right_nodes(&lines, log)?.0);
     Ok(())
 }
 
@@ -108,8 +114,12 @@ pub(super) fn load(rate: u32, seconds: u32, log: &str) -> Outcome {
     Ok(snapshotter.close().wait(TIME_LIMIT)?)
 }
 
-/// Returns the number of nodes whose state in the log differs from their last event.
-fn wrong_nodes(events: &[Record<'_>], log: &str) -> Outcome<usize> {
+fn records(source: &[u8]) -> Outcome<Vec<Record<'_>>> {
+    Ok(Lines::new(source).map(|line| line.record()).collect::<Result<_, _>>()?)
+}
+
+/// Returns the number of nodes whose state in the log is that of their last event, and the number of all nodes.
+fn right_nodes(events: &[Record<'_>], log: &str) -> Outcome<(usize, usize)> {
     let replay = Replay::new(Mode::Hardened, &Policy::default(), SEED);
     let (state, _) = snapshot_io::tools::replay(File::open(log)?, replay)?;
     let mut last = HashMap::new();
@@ -120,7 +130,7 @@ fn wrong_nodes(events: &[Record<'_>], log: &str) -> Outcome<usize> {
             _ => None,
         };
     }
-    Ok(last.into_iter().filter(|&(name, addr)| state.addr_of(name) != addr).count())
+    Ok((last.iter().filter(|&(&name, &addr)| state.addr_of(name) == addr).count(), last.len()))
 }
 
 /// Records `total` nodes that join and leave, with at most 100,000 alive at a time; prints the peak memory.
@@ -141,6 +151,7 @@ pub(super) fn names(total: u64, log: &str) -> Outcome {
     }
     let live = snapshotter.with_state(snapshot_io::State::live_bytes);
     println!("peak_bytes {}\nlive_bytes {live}", peak_bytes()?);
+    println!("overflows {}", snapshotter.stats().overflows);
     Ok(snapshotter.close().wait(TIME_LIMIT)?)
 }
 
