@@ -65,7 +65,9 @@ pub(super) fn undo_half_way(site: &mut Site<'_>) {
     };
     undo_on(site, &order[..=further]);
     boot(site);
-    if Operator::new(site).consult(site).asks_for_undo() {
+    let advice = Operator::new(site).consult(site);
+    // An offer has the advice in place of a command.
+    if advice.asks_for_undo() || advice.0["offers"].to_string().contains("--undo") {
         // Each round undoes at least the server that must come first.
         undo_on(site, &order.repeat(order.len()));
     }
