@@ -44,22 +44,21 @@ const ALONE: &[Step] = &[
     Step {
         name: "test",
         scope: Gate,
-        about: "the test command of the README passes, without the tests of `manual`",
-        run: test,
+        about: "the README's `cargo test` passes: the libraries, their oracle and the quickstart",
+        run: |options| run(&mut as_user(&readme::commands()?.test, options)),
+    },
+    Step {
+        name: "workspace",
+        scope: Gate,
+        about: "the README's tests of all crates pass, without those of `manual` and `soak`",
+        run: workspace,
     },
     Step {
         name: "manual",
         scope: Full,
         about: "the runbook and the rarer recoveries work on real Consul and Nomad",
-        run: |_| run_tests(|| cargo(["test", "--test", "it"]), &MANUAL, &[]),
+        run: |_| run_tests(|| cargo(["test", "--workspace", "--test", "it"]), &MANUAL, &[]),
     },
-    Step {
-        name: "machinery",
-        scope: Gate,
-        about: "the tests of the tasks, benchmarks and test helpers pass",
-        run: machinery,
-    },
-    Step { name: "agent", scope: Gate, about: "the tests of the reference agent pass", run: agent },
     Step {
         name: "demo",
         scope: Full,
@@ -202,10 +201,7 @@ const BESIDE: &[Step] = &[
     },
 ];
 
-/// The crates that the step `machinery` tests.
-const MACHINERY: [&str; 4] = ["xtask", "snapshot-bench", "snapshot-interop", "test-support"];
-
-/// The tests that the step `test` leaves to the step `manual`, because they wait for agents for minutes.
+/// The tests that the step `workspace` leaves to the step `manual`, because they wait for agents for minutes.
 const MANUAL: [&str; 7] = [
     "docs::runbook::consul::",
     "docs::runbook::nomad::",
@@ -319,24 +315,20 @@ fn clippy(_: &Options) -> Outcome {
     run(cargo(workspace).args(deny_warnings))
 }
 
-fn test(options: &Options) -> Outcome {
-    let mut test = cargo(readme::commands()?.test.iter().map(String::as_str));
+fn workspace(options: &Options) -> Outcome {
+    // The step `soak` runs its test for a longer time.
+    let skipped = MANUAL.into_iter().chain([soak::TEST]).flat_map(|prefix| ["--skip", prefix]);
+    run(as_user(&readme::commands()?.test_all, options).arg("--").args(skipped))
+}
+
+/// Returns a test command of the README, which draws all random cases only with `--full`.
+fn as_user(arguments: &[String], options: &Options) -> process::Command {
+    let mut test = cargo(arguments.iter().map(String::as_str));
     if !options.is_full {
-        // As for a user, who may set the variable.
+        // A user may set the variable, too.
         test.env(ALL_ROUNDS, env::var_os(ALL_ROUNDS).unwrap_or_else(|| "0".into()));
     }
-    run(test.arg("--").args(MANUAL.iter().flat_map(|prefix| ["--skip", prefix])))
-}
-
-/// Not part of plain `cargo test`, because these crates are not the product.
-fn machinery(_: &Options) -> Outcome {
-    run(cargo(["test"]).args(MACHINERY.iter().flat_map(|package| ["--package", package])))
-}
-
-/// Not part of plain `cargo test`, because the dependencies of the agent take longer to build than everything else.
-fn agent(_: &Options) -> Outcome {
-    // The step `soak` runs this test for a longer time.
-    run(&mut cargo(["test", "-p", "snapshot-agent", "--", "--skip", soak::TEST]))
+    test
 }
 
 /// The example has a workspace of its own, which the other steps do not reach.
@@ -436,20 +428,20 @@ mod tests {
     }
 
     #[test]
-    fn the_gate_tests_every_crate() {
+    fn plain_cargo_test_builds_nothing_of_the_tool() {
         let metadata = MetadataCommand::new().current_dir(root()).no_deps().exec().unwrap();
-        let by_default = metadata.workspace_default_packages();
-        for package in &metadata.packages {
-            let name = package.name.as_str();
-            let has_step = MACHINERY.contains(&name) || name == "snapshot-agent";
-            assert!(has_step || by_default.contains(&package), "no step tests {name}");
-        }
+        let mut names: Vec<_> =
+            metadata.workspace_default_packages().iter().map(|it| it.name.as_str()).collect();
+        names.sort_unstable();
+        assert_eq!(
+            names.join(" "),
+            "quickstart snapshot-engine snapshot-format snapshot-io snapshot-model"
+        );
     }
 
     #[test]
     fn every_step_runs_with_full_or_by_name() {
-        let gate =
-            "fmt tidy clippy test machinery agent tour released deny model interop bare-metal";
+        let gate = "fmt tidy clippy test workspace tour released deny model interop bare-metal";
         let all = steps().map(|step| step.name).collect::<Vec<_>>().join(" ");
         check("", gate, 30, false);
         check("--full", &all, 30, true);

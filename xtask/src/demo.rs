@@ -12,7 +12,7 @@ const PAGE: &str = "crates/snapshot-agent/README.md";
 /// Runs the demo and compares its output with its README, or writes it there if `bless` is set.
 pub(crate) fn demo(bless: bool) -> Outcome {
     // As for the tests of the agent, which need the same dependencies with the same features.
-    run(&mut cargo(["test", "--quiet", "--no-run", "--package", "snapshot-agent"]))?;
+    run(&mut cargo(["test", "--quiet", "--no-run", "--workspace", "--test", "processes"]))?;
     let demo = Process::new(env::current_exe()?.with_file_name("snapshot-agent"));
     readme::compare_with(PAGE, "demo", &print_output(demo)?, shape, bless)
 }

@@ -19,5 +19,5 @@ pub(crate) fn test() -> Outcome {
     if !version.stdin(Stdio::null()).status().is_ok_and(|status| status.success()) {
         return skip("the recipes for Docker need an engine that this user can reach");
     }
-    run(cargo(["test"]).args(TESTS).env("SERFSNAP_PROGRAM", dist::build()?))
+    run(cargo(["test", "--workspace"]).args(TESTS).env("SERFSNAP_PROGRAM", dist::build()?))
 }

@@ -59,8 +59,8 @@ pub(crate) fn build() -> Process {
 /// Lets the test of the seeds write all of them.
 fn write_seeds() -> Outcome {
     let test = || {
-        // Without the name of the package, cargo uses the builds of `cargo test`.
-        let mut test = cargo(["test", "--quiet", "--lib"]);
+        // With the name of the package, cargo would not use the builds of the step `workspace`.
+        let mut test = cargo(["test", "--quiet", "--workspace", "--lib"]);
         test.env("FUZZ_SEEDS", root().join(GENERATED));
         test
     };

@@ -29,8 +29,8 @@ pub(crate) fn check() -> Outcome {
     fs::set_permissions(&directory, Permissions::from_mode(0o755))?;
     let user = Newcomer::new(directory.path())?;
     let checkout = user.home.join("my project");
-    let readme::Commands { quickstart, test, install, tour } = readme::commands()?;
-    for arguments in [quickstart, test, install, tour] {
+    let readme::Commands { quickstart, test, test_all, install, tour } = readme::commands()?;
+    for arguments in [quickstart, test, test_all, install, tour] {
         let start = Instant::now();
         user.run(&checkout, user.command("cargo").args(&arguments))?;
         println!("`cargo {}` took {} s", arguments.join(" "), start.elapsed().as_secs());

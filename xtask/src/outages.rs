@@ -34,7 +34,7 @@ pub(crate) struct Flags {
     /// Judge another build of serfsnap, such as a released one.
     #[arg(long, conflicts_with = "bless")]
     tool: Option<PathBuf>,
-    /// Store the facts and plans of the named outages, which `cargo test` checks without agents.
+    /// Store the facts and plans of the named outages, which a test checks without agents.
     #[arg(long)]
     bless: bool,
 }

@@ -39,9 +39,9 @@ pub(crate) fn cargo<'a>(arguments: impl IntoIterator<Item = &'a str>) -> Command
 
 /// Builds `serfsnap` and returns its path.
 pub(crate) fn build_serfsnap() -> Outcome<PathBuf> {
-    // As for `cargo test`, which needs the same dependencies with the same features. `cargo build --package` would build
-    // most of them again.
-    run(&mut cargo(["test", "--quiet", "--no-run", "--test", "contract"]))?;
+    // As for `cargo test --workspace`, which needs the same dependencies with the same features. `cargo build --package`
+    // would build most of them again.
+    run(&mut cargo(["test", "--quiet", "--no-run", "--workspace", "--test", "contract"]))?;
     Ok(env::current_exe()?.with_file_name("serfsnap"))
 }
 

@@ -11,13 +11,15 @@ const README: &str = "README.md";
 /// The README of the command-line tool.
 pub(crate) const TOOL_README: &str = "crates/serfsnap/README.md";
 
-/// The arguments of the first two `cargo` lines in the code fences of the project's README, and of the tool's.
+/// The arguments of the first `cargo` lines in the code fences of the project's README, and of the tool's.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Commands {
     /// The project's first command, which shows the library.
     pub(crate) quickstart: Vec<String>,
-    /// The project's second command, which runs the tests.
+    /// The project's second command, which tests the libraries.
     pub(crate) test: Vec<String>,
+    /// The project's third command, which tests all crates.
+    pub(crate) test_all: Vec<String>,
     /// The tool's first command, which installs it.
     pub(crate) install: Vec<String>,
     /// The tool's second command, which shows it.
@@ -92,10 +94,11 @@ fn parse(readme: &str, tool_readme: &str) -> Outcome<Commands> {
     let mut lines = cargo_lines(readme);
     let quickstart = next_command(&mut lines, README, "first", "run -p quickstart")?;
     let test = next_command(&mut lines, README, "second", "test")?;
+    let test_all = next_command(&mut lines, README, "third", "test --workspace")?;
     let mut lines = cargo_lines(tool_readme);
     let install = next_command(&mut lines, TOOL_README, "first", "install")?;
     let tour = next_command(&mut lines, TOOL_README, "second", "xtask tour")?;
-    Ok(Commands { quickstart, test, install, tour })
+    Ok(Commands { quickstart, test, test_all, install, tour })
 }
 
 /// Returns the arguments of each `cargo` line in a code fence.
@@ -143,14 +146,15 @@ mod tests {
     use super::{Commands, difference, find_block, parse};
 
     #[test]
-    fn the_first_two_cargo_lines_of_each_readme_are_taken() {
+    fn the_first_cargo_lines_of_each_readme_are_taken() {
         let readme = "Try `cargo run`.\n\n```sh\ncargo run -p quickstart\n```\ncargo build\n\
-                      ```\ncargo test --quiet\ncargo doc\n```\n";
+                      ```\ncargo test --quiet\ncargo test --workspace\ncargo doc\n```\n";
         let tool = "```\ncargo install x\n$ cargo xtask tour  # a minute\ncargo bench\n```\n";
         let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
-        let [quickstart, test, install, tour] =
-            ["run -p quickstart", "test --quiet", "install x", "xtask tour"].map(words);
-        let expect = Commands { quickstart, test, install, tour };
+        let [quickstart, test, test_all, install, tour] =
+            ["run -p quickstart", "test --quiet", "test --workspace", "install x", "xtask tour"]
+                .map(words);
+        let expect = Commands { quickstart, test, test_all, install, tour };
         assert_eq!(parse(readme, tool).unwrap(), expect);
     }
 
@@ -159,6 +163,10 @@ mod tests {
         for (readme, message) in [
             ("", "shows no first"),
             ("```\ncargo run -p quickstart\n```\n", "shows no second"),
+            (
+                "```\ncargo run -p quickstart\ncargo test\ncargo test\n```\n",
+                "not `cargo test --workspace`",
+            ),
             ("cargo run -p quickstart\ncargo test\n", "shows no first"),
             ("```\ncargo install x\ncargo test\n```\n", "first command is `cargo install x`"),
             ("```\ncargo run -p quickstarter\n```\n", "`cargo run -p quickstarter`"),
@@ -172,7 +180,7 @@ mod tests {
 
     #[test]
     fn a_readme_of_the_tool_with_other_commands_is_refused() {
-        let readme = "```\ncargo run -p quickstart\ncargo test\n```\n";
+        let readme = "```\ncargo run -p quickstart\ncargo test\ncargo test --workspace\n```\n";
         for (tool, message) in [
             ("", "serfsnap/README.md shows no first"),
             ("```\ncargo install x\n```\n", "serfsnap/README.md shows no second"),

@@ -20,9 +20,9 @@ const EXPECTED: &[(&str, &str)] = &[
     // No script can install an engine on every machine.
     ("docker", " need an engine"),
     // Only `.ci/run --full` installs Vault.
-    ("test", " needs `vault`"),
+    ("workspace", " needs `vault`"),
     ("newcomer", " needs `vault`"),
-    // This step has no privileges on purpose, and not the programs that `.ci/run` unpacks. The step `test` has both.
+    // This step has no privileges on purpose, and not the programs that `.ci/run` unpacks. The step `workspace` has both.
     ("newcomer", " needs root"),
     ("newcomer", " needs user namespaces"),
     ("newcomer", " needs `consul`"),

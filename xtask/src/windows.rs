@@ -64,8 +64,8 @@ pub(crate) fn test() -> Outcome {
     )?;
     let serfsnap = programs.join("serfsnap.exe");
     let sessions = || {
-        // Without the name of the package, cargo uses the builds of the step `test`.
-        let mut test = cargo(["test", "--no-fail-fast", "--test=it"]);
+        // With the name of the package, cargo would not use the builds of the step `workspace`.
+        let mut test = cargo(["test", "--no-fail-fast", "--workspace", "--test=it"]);
         test.env("SERFSNAP_PROGRAM", &serfsnap);
         under_wine(test)
     };
@@ -82,12 +82,14 @@ fn for_windows(command: &str) -> Process {
     cargo
 }
 
-/// Compiles the published crates for the systems on which no test runs, and what `cargo test` builds for macOS and Windows.
+/// Compiles the published crates for the systems on which no test runs, and their tests for macOS and Windows.
 pub(crate) fn platforms() -> Outcome {
     let published = workspace::published()?;
-    let packages = published.iter().flat_map(|found| ["--package", &found.name]);
-    check_for([MACOS, FREEBSD], packages)?;
-    check_for([MACOS, WINDOWS], ["--tests", "--examples"])
+    let packages = || published.iter().flat_map(|found| ["--package", &found.name]);
+    check_for([MACOS, FREEBSD], packages())?;
+    let others = ["snapshot-model", "quickstart", "serfsnap-fuzz"].map(|name| ["--package", name]);
+    let tests = others.into_iter().flatten().chain(["--tests", "--examples"]);
+    check_for([MACOS, WINDOWS], packages().chain(tests))
 }
 
 /// Runs clippy for two systems at once, because that uses all cores most of the time.

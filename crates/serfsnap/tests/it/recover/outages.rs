@@ -1,6 +1,6 @@
 //! Outages of real Consul and Nomad clusters, which an operator ends with `doctor` and `recover`.
 //!
-//! `cargo test` runs a few of them. `cargo xtask outages` selects others through the variables `OUTAGES_*`.
+//! `cargo test --workspace` runs a few of them. `cargo xtask outages` selects others through the variables `OUTAGES_*`.
 
 mod afterwards;
 mod attempt;

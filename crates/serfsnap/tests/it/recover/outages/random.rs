@@ -1,7 +1,37 @@
 //! Draws outages with up to three faults, and sometimes a second outage after the recovery.
 //!
 //! A log or a snapshot always stays intact, because no tool helps otherwise.
-//! With an even seed, the operator passes `--any-order` and keeps no order.
+//! An outage draws these things:
+//!
+//! - The servers: one, two, three or five.
+//! - One to three faults: new, exchanged, rotated or shifted addresses, at which the agents have often run for ten
+//!   seconds; stale, wiped or lost servers; backups, also of exactly one term ago; damage to one file, or to all
+//!   logs; a leftover bootstrap mode; a stored term of 300 on a server that is behind.
+//! - Among them, the operator's own attempts: agents that run in vain, together or alone; a `peers.json` with wrong
+//!   ids, ports, hosts or servers, applied on all servers or on some.
+//! - Often new names: for servers that have run at new addresses, with up to three such starts; the hosts, the
+//!   configurations or nothing has these names.
+//! - For one outage in six, in place of those faults: restored servers that have run while the other logs were
+//!   shortened; a clone of a lone server that has taken writes; a flipped bit in the newest header; writes after a
+//!   deleted `raft.db`, beside a later old snapshot.
+//! - In any order: a `recover` with the facts of an earlier outage, and an undo on only some servers, each with a
+//!   boot if that was harmless before; empty machines at the lost addresses. One outage in six has a stale server
+//!   for these.
+//! - The operator: one who knows the moves and the losses, or one who only pastes the offered commands whose
+//!   conditions are true, and fills in addresses if asked.
+//! - Mistakes with the tool: a mistyped, reversed or omitted flag before the right one; a repeated `recover`; one
+//!   that stops half way, and runs again with old or new facts, or after a start of all agents.
+//! - The starts, for an odd seed: within each group of the plan: any order, the stalest log first with pauses for
+//!   an election, or all at once.
+//! - The starts, for an even seed: `--any-order`, and no groups: the stalest log first, or all at once.
+//! - For each with a chance of a half: a boot of all machines after `recover`, the stalest log first; each command
+//!   twice in a row; the same `recover` after new writes; the offered undo after new writes, without a consent.
+//! - Sometimes a crash: of the leader, while servers catch up on a long log.
+//! - Sometimes a second outage: another fault after the recovery, or the return of a lost server.
+//!
+//! If `doctor` asks whether anything was restored, and nothing was, a start at once ignores the groups, too. If
+//! something was, the operator keeps the groups, and no boot happens. The generator leaves out attempts that may
+//! overwrite the newest log before the tool is asked, such as a start of all agents after a restore.
 
 use test_support::{Release, Rng};
 

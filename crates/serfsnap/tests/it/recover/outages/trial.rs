@@ -1,4 +1,16 @@
 //! Causes one outage, follows the tool, and checks its verdict by starting the agents.
+//!
+//! The test reads the logs and snapshots with code of its own, in `remains.rs`, before the tool runs. Every
+//! confirmed write that it finds there must be on every server afterwards, and so must those that a damaged header
+//! or a deleted `raft.db` has hidden. The operator can give up hidden writes, or those of one side of a fork, but
+//! only with an offer that names the loss.
+//!
+//! An outage also fails if an offered command leads to no plan, if the servers' own copies differ, or if an agent
+//! exits that runs on its directory from before `recover`. The summary ends with these four counts, which must be
+//! 0, and with the share of clusters that serve. `doctor` may refuse at most 3 % of the random outages, or one in a
+//! short run; any other outage that does not serve fails the test. An outage fails, too, if a map that is offered
+//! under a true condition is false, or if `doctor` has anything to change after `recover`, on any machine. A
+//! cluster counts as serving only if each server is a voter at its present address.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -179,8 +191,8 @@ fn check_recover(
     done: &Plan,
 ) -> Result<(), String> {
     // After an earlier run, `recover` may repeat the plan of its journal.
-    let has_run =
-        site.outage.flag_mistake().is_some() || site.round.has(|fault| matches!(fault, Fault::Interrupt | Fault::HalfUndo));
+    let has_run = site.outage.flag_mistake().is_some()
+        || site.round.has(|fault| matches!(fault, Fault::Interrupt | Fault::HalfUndo));
     // With new facts, the plan has only the steps that are left.
     let is_whole = site.outage.resume().is_none_or(|resume| resume == Resume::OldFacts);
     if is_whole && !has_run && !done.equals(plan) {
