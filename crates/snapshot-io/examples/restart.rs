@@ -11,9 +11,9 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
     log.record(Event::User(41.into())); // A user event with the Lamport time 41.
     drop(log);
 
-    // After a restart, it knows which peer to contact, and which events are old.
+    // After a restart, it knows which peers to contact, and which events are old.
     let (log, _) = options.open("serf.snapshot")?;
-    assert_eq!(log.rejoin_candidates(1)[0].addr, "10.0.0.2:7946");
+    assert_eq!(log.rejoin_candidates(3)[0].addr, "10.0.0.2:7946");
     assert!(log.is_old_event(41));
     Ok(())
 }
