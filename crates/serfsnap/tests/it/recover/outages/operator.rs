@@ -48,7 +48,11 @@ impl Operator {
         let outage = site.outage;
         let mut lost =
             site.round.hit(|fault| fault.may_destroy_log() && outage.has(Feature::NamesLost));
-        lost.retain(|name| site.remains.get(name).is_none_or(|remains| remains.end.is_none()));
+        // The boot after a slip may have given a new log to a damaged server.
+        let lacks_log = |name: &str| Remains::read(&site.cluster[name].raft_dir()).end.is_none();
+        lost.retain(|name| {
+            site.remains.get(name).is_none_or(|it| it.end.is_none() && lacks_log(name))
+        });
         let word = |name: &str| match outage.seed % 3 {
             // After an exchange, an address names two servers.
             1 if !site.round.has(Fault::exchanges_addresses) => site.cluster[name].addr.clone(),
