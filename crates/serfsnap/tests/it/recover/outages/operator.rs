@@ -237,6 +237,13 @@ impl Operator {
         if plan.asks_for_undo() {
             return None;
         }
+        // After a part of a recovery, the logs that are left may be of one history.
+        let is_needless =
+            |word: &String| plan.refusal().starts_with(&format!("{word} is named by"));
+        if self.lost.iter().any(is_needless) && !self.added.contains(&"fewer --lost") {
+            self.lost.retain(|word| !is_needless(word));
+            return Some("fewer --lost");
+        }
         let has_flag =
             |offer: &Value| offer["command"].as_str().is_some_and(|it| it.contains(GIVE_UP));
         let is_new_choice = self.given_up.is_none() && list(&plan.0["offers"]).any(has_flag);
