@@ -35,7 +35,13 @@ pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), Refus
         }
     }
     if let Some((pair, what)) = first_conflict(draft) {
-        let sides = pair.map(|tip| side(draft, tip)).into();
+        let mut sides = Vec::from(pair.map(|tip| side(draft, tip)));
+        // A log that neither side keeps is a further history.
+        for at in newest_first(draft) {
+            if !sides.iter().any(|side| side.keep.contains(&draft.agents[at].number)) {
+                sides.push(side(draft, at));
+            }
+        }
         return Err(Refusal::new(format!(
             "{what}; do not start or join both sides: check the paths, or choose the side whose data counts, and \
              name each server of the other with --lost"
@@ -54,13 +60,19 @@ pub(super) fn is_forked(draft: &Draft<'_>) -> bool {
 
 /// Returns the newest log that conflicts with another one, the newest of those others, and the conflict.
 pub(super) fn first_conflict(draft: &Draft<'_>) -> Option<([usize; 2], String)> {
-    let mut logs = draft.logs();
-    logs.sort_by_key(|(_, log)| std::cmp::Reverse(log.last));
+    let logs = newest_first(draft);
     let mut pairs = logs
         .iter()
         .enumerate()
-        .flat_map(|(n, one)| logs[n + 1..].iter().map(|other| [one.0, other.0]));
+        .flat_map(|(n, &one)| logs[n + 1..].iter().map(move |&other| [one, other]));
     pairs.find_map(|[a, b]| Some(([a, b], conflict(draft, a, b)?)))
+}
+
+/// Returns the agents that have an intact log.
+fn newest_first(draft: &Draft<'_>) -> Vec<usize> {
+    let mut logs = draft.logs();
+    logs.sort_by_key(|(_, log)| std::cmp::Reverse(log.last));
+    logs.into_iter().map(|(at, _)| at).collect()
 }
 
 /// Returns the side on which this log counts. The logs that conflict with it must go, and those that would win over it.

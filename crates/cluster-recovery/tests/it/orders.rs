@@ -81,7 +81,7 @@ impl World {
         if lacks_safe_order(&plan) {
             return self.check_economy(&plan).map(|_| "no safe order");
         }
-        if plan.sides().len() != 2 {
+        if plan.sides().len() < 2 {
             return Err(format!("refused without a choice: {:?}", plan.refusal));
         }
         for side in &plan.sides() {

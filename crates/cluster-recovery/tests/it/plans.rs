@@ -801,6 +801,18 @@ fn after_a_peers_file_only_checksums_prove_a_common_history() {
     assert_eq!(led(vec![0, 0, 1, 2], vec![0, 0, 1]).plan().refusal, None);
 }
 
+/// After servers have run at each other's addresses, each may have counted its own vote twice.
+#[test]
+fn each_of_three_histories_is_a_side() {
+    let outage = cluster(Consul, 3)
+        .with(&[1], with_term(at(3, 51), vec![0, 1]))
+        .with(&[2], with_term(at(3, 51), vec![0, 2]))
+        .with(&[3], with_term(at(4, 51), vec![3]));
+    let words: Vec<_> = outage.plan().sides().into_iter().map(|side| side.lost).collect();
+    assert_eq!(words, [["s1", "s2"], ["s2", "s3"], ["s1", "s3"]]);
+    assert_eq!(outage.lost(&["s1", "s3"]).plan().refusal, None);
+}
+
 #[test]
 fn a_peers_file_at_the_first_entry_is_no_cluster_of_its_own() {
     let before_an_election = |facts: &mut Facts| {
