@@ -1,6 +1,6 @@
 //! Checks that the facts, the journals and the guard's record that a release has written are still read in full.
 //!
-//! Such facts give no plan, and such a recovery is undone, not continued.
+//! Facts of an older edition give no plan, and a recovery with such facts is undone, not continued.
 //!
 //! `corpus/released/README.md` says how they were written.
 
@@ -30,15 +30,19 @@ const VOTERS: [(&str, &str); 3] = [
     ("8a5a32cf-eac0-1557-9550-4e0f7aa53833", "10.0.2.13:4647"),
 ];
 
-/// The releases with the facts of `corpus/nomad-servers`.
+/// The release with the facts of `corpus/nomad-servers` in the present edition, and its recovery that was killed.
+const CURRENT: &str = "aeb5e42";
+const CURRENT_INTERRUPTED: &str = "aeb5e42/interrupted";
+/// The releases with these facts in an older edition.
 const WITH_FACTS: [&str; 4] = ["dc97166", "4342ba1", "71ca5e0", "7c7b54b"];
 /// The recoveries of these servers with [`MAP`] that were killed.
 const INTERRUPTED: [&str; 3] =
     ["dc97166/interrupted", "71ca5e0/interrupted", "7c7b54b/interrupted"];
 /// The recoveries of these servers with [`MAP`] that ran to their end.
-const FINISHED: [&str; 3] = ["4342ba1/recovered", "71ca5e0/recovered", "7c7b54b/recovered"];
+const FINISHED: [&str; 4] =
+    ["4342ba1/recovered", "71ca5e0/recovered", "7c7b54b/recovered", "aeb5e42/recovered"];
 
-const RELEASES: [Release; 2] = [
+const RELEASES: [Release; 3] = [
     Release {
         commit: "dc97166",
         guard: GuardRecord {
@@ -63,6 +67,19 @@ const RELEASES: [Release; 2] = [
             last_seal_ms: 1_798_404_285_775,
             failed_seen_ms: 1_798_404_235_740,
             life: Some("# life: 1798404235719 0\n"),
+        },
+    },
+    Release {
+        commit: CURRENT,
+        guard: GuardRecord {
+            ids: [
+                "8c4e1dfe-15aa-d999-9e79-25440b74c381",
+                "7b1f82a4-0c20-1681-cdef-906850fc45cb",
+                "1eb204a4-3cb4-0a7c-1fd4-9549a0847397",
+            ],
+            last_seal_ms: 1_799_575_755_157,
+            failed_seen_ms: 1_799_575_715_013,
+            life: Some("# life: 1799575714993 0\n"),
         },
     },
 ];
@@ -100,7 +117,7 @@ fn released_facts_list_their_servers_and_give_no_plan() {
 
 #[test]
 fn released_facts_have_all_that_their_plan_needed() {
-    for release in released(WITH_FACTS) {
+    for release in released(WITH_FACTS).chain(released([CURRENT])) {
         let doctor = |flags: &[&str], code| plan_as_current(&release, flags, code);
         let agent = |number| {
             let (name, address) = (format!("s{number}.global"), format!("10.0.1.1{number}:4647"));
@@ -120,7 +137,7 @@ fn released_facts_have_all_that_their_plan_needed() {
 /// The fields of facts have defaults, so a renamed one would be dropped without an error.
 #[test]
 fn released_facts_keep_every_field() {
-    for release in released(WITH_FACTS) {
+    for release in released(WITH_FACTS).chain(released([CURRENT])) {
         for name in SERVERS {
             let mut stored = read_json(&release.join(format!("facts/{name}.json")));
             let facts: Facts = serde_json::from_value(stored.clone()).unwrap();
@@ -173,6 +190,15 @@ fn every_command_advises_the_undo_of_an_interrupted_recovery_of_a_release() {
 }
 
 #[test]
+fn an_interrupted_recovery_with_facts_of_this_edition_is_continued() {
+    for recovery in released([CURRENT_INTERRUPTED]) {
+        let Some(host) = Host::with(&recovery) else { return };
+        host.assert_recovers(SERVERS);
+        host.assert_is_done(&[MAP], &SERVERS);
+    }
+}
+
+#[test]
 fn a_finished_recovery_of_a_release_needs_no_further_step() {
     for recovery in released(FINISHED) {
         let Some(host) = Host::with(&recovery) else { return };
@@ -186,7 +212,9 @@ fn a_finished_recovery_of_a_release_needs_no_further_step() {
 
 #[test]
 fn a_recovery_of_a_release_is_undone() {
-    for recovery in released(INTERRUPTED).chain(released(FINISHED)) {
+    for recovery in
+        released(INTERRUPTED).chain(released([CURRENT_INTERRUPTED])).chain(released(FINISHED))
+    {
         let Some(host) = Host::with(&recovery) else { return };
         for name in SERVERS {
             let original = contents(&corpus("nomad-servers").join(name).join("server"));

@@ -279,8 +279,11 @@ fn early_events_lie_beside_the_target_of_a_link() {
 
 #[test]
 fn the_early_events_of_a_released_agent_are_sent_once() {
-    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus/released/7c7b54b");
-    for path in ["b", "link", "linked-directory/b"] {
+    let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../corpus/released");
+    // 0.7.0 has kept the events beside a link, and not beside its target.
+    let of_0_7 = ["b", "link", "linked-directory/b"].map(|path| ("7c7b54b", path));
+    for (commit, path) in of_0_7.into_iter().chain([("aeb5e42", "b")]) {
+        let released = corpus.join(commit);
         let dir = tempfile::tempdir().unwrap();
         symlink("b", dir.path().join("link")).unwrap();
         symlink(".", dir.path().join("linked-directory")).unwrap();

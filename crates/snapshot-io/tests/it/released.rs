@@ -34,6 +34,21 @@ fn files_of_released_versions_keep_their_meaning() {
 }
 
 #[test]
+fn a_released_rewrite_is_adopted_only_if_it_is_finished() {
+    let file =
+        released("snap").into_iter().find(|it| it.ends_with("aeb5e42/finished.snap")).unwrap();
+    let (text, expected) = (fs::read_to_string(&file).unwrap(), Content::expected(&file, false));
+    for (end, _) in text.match_indices('\n') {
+        let (dir, path) = temporary("serf.snapshot");
+        fs::write(dir.path().join("serf.snapshot.rewrite"), &text[..=end]).unwrap();
+        let (log, recovery) = Options::new().identity(expected.identity()).open(&path).unwrap();
+        let is_whole = log.with_state(|state| Content::found(state, &recovery.report)) == expected;
+        let is_finished = end + 1 == text.len();
+        assert_eq!((recovery.adopted_orphan, is_whole), (is_finished, is_finished), "byte {end}");
+    }
+}
+
+#[test]
 fn incarnations_continue_above_those_of_released_versions() {
     let files = released("incarnation");
     assert!(!files.is_empty(), "files were lost");

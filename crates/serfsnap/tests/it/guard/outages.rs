@@ -1,6 +1,6 @@
 //! Outages of real clusters that must end without an operator: with `retry_join`, with guards, and with both.
 //!
-//! `cargo test` runs a few cells of the table. `cargo xtask outages --guard` selects others through `OUTAGES_GUARD`.
+//! `cargo test --workspace` runs a few cells of the table. `cargo xtask outages --guard` selects others through `OUTAGES_GUARD`.
 
 mod cell;
 mod clients;
