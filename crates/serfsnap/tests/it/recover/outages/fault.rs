@@ -180,7 +180,7 @@ impl Fault {
             Self::BigValue => write_big_value(site),
             Self::Promote => promote(site, names[0], names[1]),
             Self::ColdBackup => {
-                while_stopped(site, |site| names.iter().for_each(|it| site.back_up(it)))
+                while_stopped(site, |site| names.iter().for_each(|it| site.back_up(it)));
             }
             Self::EarlierOutage => slips::collect_earlier(site),
             Self::OldFolder => slips::recover_with_old_folder(site),

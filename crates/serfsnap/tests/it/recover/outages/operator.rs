@@ -15,6 +15,7 @@ use super::tool::run;
 use crate::common::offers::{Place, filled_in, follow_all, offered_if, places};
 
 pub(super) const GIVE_UP: &str = "--give-up-snapshot=";
+const FEWER_LOST: &str = "fewer --lost";
 
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a habit or a decision of its own")]
@@ -237,12 +238,8 @@ impl Operator {
         if plan.asks_for_undo() {
             return None;
         }
-        // After a part of a recovery, the logs that are left may be of one history.
-        let is_needless =
-            |word: &String| plan.refusal().starts_with(&format!("{word} is named by"));
-        if self.lost.iter().any(is_needless) && !self.added.contains(&"fewer --lost") {
-            self.lost.retain(|word| !is_needless(word));
-            return Some("fewer --lost");
+        if self.leave_out_lost(plan) {
+            return Some(FEWER_LOST);
         }
         let has_flag =
             |offer: &Value| offer["command"].as_str().is_some_and(|it| it.contains(GIVE_UP));
@@ -299,6 +296,22 @@ impl Operator {
             self.moves = moves(site, |_| true);
             return Some("--map");
         }
+        self.leave_out_moves(site, plan).then_some("fewer --map")
+    }
+
+    /// Leaves out a `--lost` that a refusal calls needless, but only once, and returns whether there was one.
+    ///
+    /// After a part of a recovery, the logs that are left may be of one history.
+    fn leave_out_lost(&mut self, plan: &Plan) -> bool {
+        let count = self.lost.len();
+        if !self.added.contains(&FEWER_LOST) {
+            self.lost.retain(|word| !plan.refusal().starts_with(&format!("{word} is named by")));
+        }
+        self.lost.len() < count
+    }
+
+    /// Leaves out each `--map` that a refusal calls needless, and returns whether there was one.
+    fn leave_out_moves(&mut self, site: &Site<'_>, plan: &Plan) -> bool {
         // No file may know the address of a server that has left and lost its directory, or that has run since.
         let has_run = site.round.has(Fault::runs_agents) || site.round.has(Fault::runs_tool);
         let emptied = site.round.hit(Fault::removes_directory);
@@ -312,7 +325,7 @@ impl Operator {
         if refusal.contains("leave out --map") {
             self.moves.retain(|word| !(needless.contains(word) && is_meant(word)));
         }
-        (self.moves.len() < count).then_some("fewer --map")
+        self.moves.len() < count
     }
 
     /// Returns whether a refusal asks for `--config`. That comes before any choice, because it can make one needless.
