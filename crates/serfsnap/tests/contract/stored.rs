@@ -30,17 +30,16 @@ const VOTERS: [(&str, &str); 3] = [
     ("8a5a32cf-eac0-1557-9550-4e0f7aa53833", "10.0.2.13:4647"),
 ];
 
-/// The release with the facts of `corpus/nomad-servers` in the present edition, and its recovery that was killed.
+/// The release with the facts of `corpus/nomad-servers` in the present edition, and its two recoveries with [`MAP`].
 const CURRENT: &str = "aeb5e42";
-const CURRENT_INTERRUPTED: &str = "aeb5e42/interrupted";
+const CURRENT_RECOVERIES: [&str; 2] = ["aeb5e42/interrupted", "aeb5e42/recovered"];
 /// The releases with these facts in an older edition.
 const WITH_FACTS: [&str; 4] = ["dc97166", "4342ba1", "71ca5e0", "7c7b54b"];
 /// The recoveries of these servers with [`MAP`] that were killed.
 const INTERRUPTED: [&str; 3] =
     ["dc97166/interrupted", "71ca5e0/interrupted", "7c7b54b/interrupted"];
 /// The recoveries of these servers with [`MAP`] that ran to their end.
-const FINISHED: [&str; 4] =
-    ["4342ba1/recovered", "71ca5e0/recovered", "7c7b54b/recovered", "aeb5e42/recovered"];
+const FINISHED: [&str; 3] = ["4342ba1/recovered", "71ca5e0/recovered", "7c7b54b/recovered"];
 
 const RELEASES: [Release; 3] = [
     Release {
@@ -190,11 +189,13 @@ fn every_command_advises_the_undo_of_an_interrupted_recovery_of_a_release() {
 }
 
 #[test]
-fn an_interrupted_recovery_with_facts_of_this_edition_is_continued() {
-    for recovery in released([CURRENT_INTERRUPTED]) {
+fn a_recovery_with_facts_of_this_edition_is_continued() {
+    for recovery in released(CURRENT_RECOVERIES) {
         let Some(host) = Host::with(&recovery) else { return };
         host.assert_recovers(SERVERS);
-        host.assert_is_done(&[MAP], &SERVERS);
+        let doctor =
+            host.serfsnap().args(["doctor", "--json", MAP]).args(SERVERS).output().unwrap();
+        assert_eq!(plan(&doctor, 0)["steps"], json!([]));
     }
 }
 
@@ -213,7 +214,7 @@ fn a_finished_recovery_of_a_release_needs_no_further_step() {
 #[test]
 fn a_recovery_of_a_release_is_undone() {
     for recovery in
-        released(INTERRUPTED).chain(released([CURRENT_INTERRUPTED])).chain(released(FINISHED))
+        released(INTERRUPTED).chain(released(CURRENT_RECOVERIES)).chain(released(FINISHED))
     {
         let Some(host) = Host::with(&recovery) else { return };
         for name in SERVERS {
