@@ -115,7 +115,7 @@ fn the_walk_through_leads_from_one_survivor_to_three_voters() {
     for (product, cluster) in PRODUCTS.into_iter().zip(&site.clusters) {
         let page = Page::of(product);
         first.run(&format!(
-            "raft=$(find /opt/{0} -name raft); mv $raft /srv/{0}-raft; ln -s /srv/{0}-raft $raft",
+            "raft=$(find /opt/{0} -name raft); mkdir -p /srv; mv $raft /srv/{0}-raft; ln -s /srv/{0}-raft $raft",
             product.program()
         ));
         page.follow(first, "copy");

@@ -411,7 +411,8 @@ fn an_undo_follows_no_link_of_the_agent_to_the_files_of_root() {
         return Case("undo-owner").skip("root");
     }
     servers.check(link, 0);
-    servers.check_refusal(UNDO, "files of another user");
+    let undo = "./serfsnap recover --yes --assume-stopped --undo s1/serfsnap-recover/0*";
+    servers.check_refusal(undo, "files of another user");
     servers.check(&format!("chown -R 65534 disk && {UNDO}"), 0);
 }
 
