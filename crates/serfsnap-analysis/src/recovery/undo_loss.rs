@@ -29,9 +29,6 @@ use super::journal::Journal;
 use super::progress::checksum;
 use super::undo_record::Record;
 
-const UNSTARTED: &str =
-    "If no server has started since the recovery, or to give up all writes since then";
-
 /// The writes that an undo gives up. All text from files is escaped.
 pub struct Loss {
     /// Why the undo can lose writes.
@@ -60,9 +57,8 @@ impl Undo<'_> {
         let since = self.loss_since()?;
         let first = self.must_come_first()?;
         let Some(old) = self.journal.before.log().filter(|_| !first.is_empty()) else {
-            return Ok(since);
+            return Ok(since.or_else(|| self.loss_elsewhere()));
         };
-        let since = since.filter(|it| it.condition != UNSTARTED);
         let order = format!(
             "the old log of this server can win an election before the others have theirs, and erase writes from \
              before the recovery; first undo it on {}",
@@ -121,7 +117,7 @@ impl Undo<'_> {
         Ok(changed.iter().map(|it| shown_path(format!("{}:{}", it.host, it.directory))).collect())
     }
 
-    /// Returns the loss of the writes since the recovery.
+    /// Returns the loss if a server on this machine has run since the recovery.
     fn loss_since(&self) -> Result<Option<Loss>, Cause> {
         if self.journal.has_run(self.now) {
             return self.after_run("this server", self.journal, self.now).map(Some);
@@ -135,15 +131,21 @@ impl Undo<'_> {
                 return self.after_run(&shown_path(other), &journal, &now).map(Some);
             }
         }
-        let can_erase =
-            self.has_unseen_servers() && (self.has_higher_term() || self.has_majority());
-        Ok(can_erase.then(|| Loss {
+        Ok(None)
+    }
+
+    /// Returns the loss if the old log can erase what servers on other machines may have written.
+    fn loss_elsewhere(&self) -> Option<Loss> {
+        let can_erase = !self.record.is_begun
+            && self.has_unseen_servers()
+            && (self.has_higher_term() || self.has_majority());
+        can_erase.then(|| Loss {
             cause: "this server has not run since the recovery, but its old log can win an election and erase the \
                     writes of servers on other machines, which may have run"
                 .to_owned(),
-            condition: UNSTARTED.to_owned(),
+            condition: "If no server has started since the recovery, or to give up all writes since then".to_owned(),
             consent: self.consent(self.now),
-        }))
+        })
     }
 
     /// Describes the loss after a run of the server that has this journal and these facts.

@@ -52,14 +52,17 @@ pub(super) fn confirmations(case: &Case) -> Vec<Section> {
         let add = |command: Command, file: &String| command.option("config", file.as_bytes());
         Some(files.iter().fold(Command::new("serfsnap facts"), add).file(&given.facts.directory))
     };
-    let title = |titles: &[&str], command: &Command, how: &str| {
-        let is_none = command.to_string().contains(NO_FILE);
+    let title = |titles: &[&str], how: &str| {
+        let is_none = case.plan.agents.iter().any(|member| {
+            titles.contains(&member.title.as_str())
+                && case.given[member.agent].facts.details.config_files.read.is_empty()
+        });
         let none = if is_none { format!(" ({NO_FILE} stands for none)") } else { String::new() };
         format!("If these are all configuration files of {}{none}, {how}", short_list(titles))
     };
     let new_facts = grouped(case, again).into_iter().map(|(command, titles)| {
         section(
-            &title(&titles, &command, "replace the facts with the output of this command there"),
+            &title(&titles, "replace the facts with the output of this command there"),
             [command],
         )
     });
@@ -75,8 +78,7 @@ pub(super) fn confirmations(case: &Case) -> Vec<Section> {
         }
         titles.push(member.title.as_str());
     }
-    let here = (!titles.is_empty())
-        .then(|| section(&title(&titles, &command, "run"), [Line::from(command)]));
+    let here = (!titles.is_empty()).then(|| section(&title(&titles, "run"), [Line::from(command)]));
     new_facts.chain(here).collect()
 }
 
