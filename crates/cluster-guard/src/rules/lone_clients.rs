@@ -78,17 +78,17 @@ impl Watch {
     /// A gap of a server counts as an outage of all servers, in which the clients need this guard. Its list cannot tell
     /// that from its own restart, because servers that boot together meet before their guards ask them.
     pub(crate) fn before_update(&mut self, gap: Gap, list: &OwnList, record: &Record) {
-        let was_outage = list.own().is_some_and(|own| own.is_server);
+        let is_on_server = list.own().is_some_and(|own| own.is_server);
         if !(gap.was_stopped || gap.was_down || gap.is_snapshot_lost) {
             return;
         }
         // A guard that has run all the time has seen the earlier failures, and they are no part of an outage.
         let is_new =
-            |node: &&Node| (gap.was_stopped && !was_outage) || node.status == Status::Member;
+            |node: &&Node| (gap.was_stopped && !is_on_server) || node.status == Status::Member;
         let clients = record.kept().filter(|node| !node.is_server).filter(is_new);
         let unlisted = clients.filter(|node| list.members.named(&node.name).is_none());
         let names = unlisted.map(|node| node.name.clone());
-        if !was_outage {
+        if !is_on_server {
             self.missed.extend(names);
         } else if gap.is_snapshot_lost {
             self.crashed.extend(names);
