@@ -43,8 +43,8 @@ pub(super) fn settle(draft: &mut Draft<'_>, named: &[usize]) -> Result<(), Refus
             }
         }
         return Err(Refusal::new(format!(
-            "{what}; do not start or join both sides: check the paths, or choose the side whose data counts, and \
-             name each server of the other with --lost"
+            "{what}; do not start or join the sides: check the paths, or choose the side whose data counts, and \
+             name each server of another side with --lost"
         )).asking(Question::Side(sides)));
     }
     if draft.newest().is_none() && !named.is_empty() {

@@ -171,7 +171,7 @@ fn the_sides_of_a_fork_are_not_joined() {
             assert!(list.lines().any(|it| it.starts_with(name) && it.contains("leader")), "{list}");
         }
         cluster.stop(&SERVERS);
-        check_in(cluster.root(), "doctor s1 s2", 2, &["do not start or join both sides"]);
+        check_in(cluster.root(), "doctor s1 s2", 2, &["do not start or join the sides"]);
         assert_no_advice(cluster.root(), "s1 s2", "separate-raft", "`serfsnap doctor s1 s2`");
         let mut tar = command("tar");
         tar.args(["-Sczf", "both.tgz", "s1", "s2"]).current_dir(cluster.root());
