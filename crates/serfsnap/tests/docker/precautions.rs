@@ -180,6 +180,19 @@ fn the_copy_is_made_and_reaches_no_log() {
 }
 
 #[test]
+fn a_link_without_a_target_stops_the_copy_until_it_is_removed() {
+    let Some(stack) = consul(1, &[], "/consul/data") else { return };
+    let (addresses, name) = (stack.addresses(), &stack.names[0]);
+    docker(&["exec", name, "ln", "-s", "gone", "/consul/data/old-link"]);
+    let mut terminal = Terminal::new(&stack);
+    terminal.step("stop").assert_refused("old-link");
+    terminal.paste(&format!("helper {name} rm \"$DATA/old-link\"")).assert_ok();
+    terminal.set_aside("recovery");
+    terminal.recover();
+    stack.assert_serve_at(&addresses);
+}
+
+#[test]
 fn a_running_consul_is_refused() {
     check_running(Release::Consul, Storage::Named);
 }

@@ -10,7 +10,7 @@ mod terminal;
 use std::fs;
 
 use serde_json::{Value, json};
-use test_support::{Product, Signal, is_tried, wait_until};
+use test_support::{Product, Signal, is_tried};
 
 pub(crate) use self::container::{container, has_containers};
 use self::kubernetes::Kubernetes;
@@ -33,14 +33,12 @@ fn kubernetes_recovers_the_only_replica_of_another_release() {
     let Some(mut servers) = Servers::running(Product::Consul, &["blue-consul-server-0"]) else {
         return;
     };
-    servers.write_newest_key();
+    servers.write(NEWEST_KEY);
     let mut terminal = Terminal::new(Kubernetes::new(&servers, "mesh", "blue"), "bash");
     let names = [("NAMESPACE", "mesh"), ("SET", "blue-consul-server"), ("REPLICAS", "1")];
     for (name, value) in names {
         terminal.set(name, value);
     }
-    assert_refused(&terminal.paste(&mut servers, &["stop"]), "has no whole copy");
-    copy_pods(&mut terminal, &mut servers);
     let pasted = terminal.paste(&mut servers, &["stop", "recover"]);
     assert_eq!(pasted.codes, [0, 0]);
     servers.assert_serve();
@@ -49,46 +47,58 @@ fn kubernetes_recovers_the_only_replica_of_another_release() {
 #[test]
 fn kubernetes_copies_running_servers_before_they_leave() {
     let Some(mut servers) = Servers::running(Product::Consul, &PODS) else { return };
-    servers.write_newest_key();
+    servers.write(NEWEST_KEY);
     servers.cluster.agents[0].end(Signal::KILL);
-    for agent in &servers.cluster.agents {
-        shell("chown -R 100:1000 \"$0\"", &agent.dir);
-    }
     let mut terminal = Terminal::new(Kubernetes::new(&servers, "consul", "consul"), "dash");
-    let folder = terminal.folder().with_file_name("running");
-    // GNU tar fails if a file changes while it is read, and the page then says to try again.
-    wait_until("only the crashed server lacks a copy", || {
-        shell("rm -rf \"$0\"", &folder);
-        let pasted = terminal.paste(&mut servers, &["copy-pods"]);
-        assert_refused(&pasted, "Not copied: consul-server-0");
-        pasted.screen.contains("Not copied: consul-server-0\n")
-    });
-    assert!(!folder.join("consul-server-0.tar.gz").exists(), "a failed copy looks complete");
+    let (folder, volume) = (terminal.folder(), servers.volume(PODS[2]).unwrap());
+    let mut refuse = |terminal: &mut Terminal, why| {
+        let pasted = terminal.paste(&mut servers, &["stop"]);
+        assert_refused(&pasted, "no copy of consul-server-2 is whole");
+        assert_refused(&pasted, why);
+        assert_eq!(terminal.runtime.set["spec"]["replicas"], 3);
+        assert!(!folder.join("consul-server-2.running.tar.gz").exists(), "it looks whole");
+        terminal.begin_again();
+    };
 
     // A copy that is cut off, and one of the wrong directory.
-    let copy = folder.join("consul-server-2.tar.gz");
-    let whole = fs::read(&copy).unwrap();
-    for spoil in ["truncate -s -9 \"$0\"", "tar -czf \"$0\" -T /dev/null"] {
-        shell(spoil, &copy);
-        assert_refused(
-            &terminal.paste(&mut servers, &["stop"]),
-            "consul-server-2 runs, and has no whole copy",
-        );
-        assert_eq!(terminal.runtime.set["spec"]["replicas"], 3);
+    let definitions = terminal.definitions.clone();
+    terminal.definitions += r#"kubectl() { case "$*" in *"exec consul-server-2"*) cat spoilt;; *) command kubectl "$@";; esac; }
+"#;
+    for (spoil, why) in [
+        ("mkdir raft; tar -cz ./raft | head -c -9", "unexpected end of file"),
+        ("mkdir serf; tar -cz ./serf", "has a folder raft"),
+    ] {
+        shell(&format!("cd \"$0\"; {spoil} >spoilt"), folder.parent().unwrap());
+        refuse(&mut terminal, why);
     }
-    fs::write(copy, whole).unwrap();
+    terminal.definitions = definitions;
+    shell("ln -s gone \"$0/old-link\"", &volume);
+    refuse(&mut terminal, "old-link");
+    fs::remove_file(volume.join("old-link")).unwrap();
 
-    // Neither a second paste nor the recovery may change the copies.
-    assert_eq!(terminal.paste(&mut servers, &["copy-pods", "stop", "recover"]).codes, [1, 0, 0]);
+    assert_eq!(terminal.paste(&mut servers, &["stop", "recover"]).codes, [0, 0]);
     servers.assert_serve();
     assert_eq!(shell("stat -c %a \"$0\"", &folder), "700\n");
+    let assert_copied = |pod: &str, key: &str| {
+        let search = format!("tar -xzOf \"$0\" ./raft/raft.db | grep -qa {key}");
+        shell(&search, &folder.join(format!("{pod}.running.tar.gz")));
+    };
     for pod in &PODS[1..] {
-        let [before, after] =
-            [&folder, &terminal.folder()].map(|it| it.join(format!("{pod}.tar.gz")));
-        shell(&format!("tar -xzOf \"$0\" ./raft/raft.db | grep -qa {NEWEST_KEY}"), &before);
-        let has_left =
-            |copy| shell("tar -xzOf \"$0\" ./serf/local.snapshot", copy).contains("leave");
-        assert_eq!([has_left(&before), has_left(&after)], [false, true], "{pod}");
+        let has_left = |name| {
+            let copy = folder.join(format!("{pod}.{name}"));
+            shell("tar -xzOf \"$0\" ./serf/local.snapshot", &copy).contains("leave")
+        };
+        assert_eq!(["running.tar.gz", "tar.gz"].map(has_left), [false, true], "{pod}");
+        assert_copied(pod, NEWEST_KEY);
+    }
+
+    // The copies of this outage must not count for the next one.
+    servers.write("between-outages");
+    servers.give_files_to_owner();
+    fs::rename(&folder, folder.with_extension("old")).unwrap();
+    assert_eq!(terminal.paste(&mut servers, &["stop"]).codes, [0]);
+    for pod in PODS {
+        assert_copied(pod, "between-outages");
     }
 }
 
@@ -107,9 +117,8 @@ fn kubernetes_scales_up_although_a_helper_is_missing() {
 #[test]
 fn kubernetes_scales_up_only_after_all_mistakes_are_corrected() {
     let Some(mut servers) = Servers::running(Product::Consul, &PODS) else { return };
-    servers.write_newest_key();
+    servers.write(NEWEST_KEY);
     let mut terminal = Terminal::new(Kubernetes::new(&servers, "consul", "consul"), "bash");
-    copy_pods(&mut terminal, &mut servers);
     let mut refuse = |terminal: &mut Terminal, why, replicas| {
         assert_refused(&terminal.paste(&mut servers, &ALL_STEPS), why);
         assert_eq!(terminal.runtime.set["spec"]["replicas"], replicas, "{why}");
@@ -202,17 +211,6 @@ fn fail_each_call(terminal: &mut Terminal, servers: &mut Servers) {
         );
     }
     servers.assert_serve();
-}
-
-/// Copies the data of the running servers. GNU tar fails if a file changes meanwhile, and the page then says to try again.
-fn copy_pods(terminal: &mut Terminal, servers: &mut Servers) {
-    for agent in &servers.cluster.agents {
-        shell("chown -R 100:1000 \"$0\"", &agent.dir);
-    }
-    wait_until("each server has a copy", || {
-        shell("rm -rf \"$0\"", &terminal.folder().with_file_name("running"));
-        terminal.paste(servers, &["copy-pods"]).codes == [0]
-    });
 }
 
 /// Asserts that the last step has failed for this reason.

@@ -40,7 +40,17 @@ impl Servers {
             (*name).clone_into(&mut agent.node_name);
         }
         cluster.form();
-        Some(Self { cluster, names: names.iter().map(|name| (*name).to_owned()).collect() })
+        let servers =
+            Self { cluster, names: names.iter().map(|name| (*name).to_owned()).collect() };
+        servers.give_files_to_owner();
+        Some(servers)
+    }
+
+    /// Gives the files the owner that they have in Consul's image, because the agents of the test run as root.
+    pub(super) fn give_files_to_owner(&self) {
+        for agent in &self.cluster.agents {
+            shell("chown -R 100:1000 \"$0\"", &agent.dir);
+        }
     }
 
     /// Crashes all servers, and leaves all but the last with a backup that lacks a confirmed write.
@@ -52,7 +62,7 @@ impl Servers {
             copy_directory(&agent.dir, &backup(agent));
         }
         self.cluster.agents.iter_mut().for_each(Agent::start);
-        self.write_newest_key();
+        self.write(NEWEST_KEY);
         self.stop(Signal::KILL);
         for agent in &self.cluster.agents[stale] {
             fs::remove_dir_all(&agent.dir).unwrap();
@@ -120,12 +130,11 @@ impl Servers {
         }
     }
 
-    /// Writes the last key before the outage.
-    pub(super) fn write_newest_key(&self) {
+    /// Writes a key, and waits until all servers have it.
+    pub(super) fn write(&self, key: &str) {
         let agents = &self.cluster.agents;
-        wait_until("all servers have the newest key", || {
-            agents[0].put(NEWEST_KEY, "kept")
-                && agents.iter().all(|agent| agent.own_copy(NEWEST_KEY).is_some())
+        wait_until("all servers have the key", || {
+            agents[0].put(key, "kept") && agents.iter().all(|agent| agent.own_copy(key).is_some())
         });
     }
 }

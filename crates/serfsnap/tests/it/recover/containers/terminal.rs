@@ -14,8 +14,8 @@ use super::servers::Servers;
 use crate::common::copy_program;
 
 /// The only programs on the shell's `PATH` beside the tool and the stand-in, so it cannot reach a real runtime.
-pub(super) const PROGRAMS: [&str; 12] =
-    ["bash", "dash", "cat", "env", "gzip", "jq", "mkdir", "mv", "rmdir", "seq", "tar", "timeout"];
+pub(super) const PROGRAMS: [&str; 11] =
+    ["bash", "dash", "cat", "env", "gzip", "jq", "mkdir", "mv", "seq", "tar", "timeout"];
 
 /// The command line that the stand-in runs at its end, or its error message.
 pub(super) type Answer = Result<Vec<String>, String>;
