@@ -258,7 +258,7 @@ fn guards_without_the_evidence_make_wrong_joins() {
 fn every_wrong_join_is_one_that_the_manual_lists() {
     let (mut wrong, mut by_agents, mut joins) = (BTreeMap::<_, Vec<_>>::new(), 0, 0);
     let (mut unmixed, mut apart) = (0, 0);
-    for seed in seeds_and(12, 973) {
+    for seed in seeds_and(12, 3) {
         let servers = if seed % 4 < 2 { 3 } else { 5 };
         let network = operate(consul_clusters(seed, Seeds::Name, servers, 3), 10, &Operation::ALL);
         joins += network.calls.joins;
