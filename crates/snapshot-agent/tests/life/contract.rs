@@ -69,12 +69,13 @@ fn settings_are_obeyed_as_flags_variables_and_keys_of_the_file() {
         for way in ["flags", "variables", "file"] {
             let dir = tempfile::tempdir().unwrap();
             let [snapshot, file] = ["snapshot", "agent.toml"].map(|name| dir.path().join(name));
-            let text = text
-                .replace("KEY", KEY_FILE.to_str().unwrap())
-                .replace("JOIN", &a.addr)
-                .replace("SNAPSHOT", snapshot.to_str().unwrap());
             let settings = text.lines().map(|line| line.split_once(" = ").unwrap());
-            let settings = settings.map(|(key, value)| (key, value.trim_matches('"')));
+            let settings = settings.map(|(key, value)| match value.trim_matches('"') {
+                "KEY" => (key, KEY_FILE.to_str().unwrap()),
+                "JOIN" => (key, a.addr.as_str()),
+                "SNAPSHOT" => (key, snapshot.to_str().unwrap()),
+                value => (key, value),
+            });
             let mut command = command();
             command.arg("run");
             match way {
@@ -90,7 +91,9 @@ fn settings_are_obeyed_as_flags_variables_and_keys_of_the_file() {
                     );
                 }
                 _ => {
-                    fs::write(&file, &text).unwrap();
+                    // A string of JSON is one of TOML, too.
+                    let lines = settings.map(|(key, value)| format!("{key} = {}\n", json!(value)));
+                    fs::write(&file, lines.collect::<Vec<_>>().concat()).unwrap();
                     command.env("SNAPSHOT_AGENT_CONFIG", &file);
                 }
             }
