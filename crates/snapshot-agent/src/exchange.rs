@@ -36,6 +36,7 @@ use self::load::Load;
 use self::port::{MARK, Stream};
 use self::window::{Event, Offer, Span, Window};
 use self::wire::{Batch, Hello, receive, send};
+use crate::clock_announcer::Announcements;
 use crate::credentials::Credentials;
 use crate::shared::Agent;
 use crate::{engine_clocks, events};
@@ -70,6 +71,7 @@ pub(crate) struct Exchange {
     joined_after: watch::Sender<Option<u64>>,
     has_seeds: bool,
     early: Early,
+    pub(crate) announcements: Announcements,
     /// The alive members that take no part, so that the engine must send events.
     outsiders: Mutex<HashSet<SmolStr>>,
     /// Whether the agent is ending. It changes only under the lock of the window.
@@ -108,6 +110,7 @@ impl Exchange {
             joined_after: watch::Sender::new(has_met_others.then_some(0)),
             has_seeds,
             early: Early::new(unsent, has_met_others || has_seeds),
+            announcements: Announcements::new(),
             outsiders: Mutex::default(),
             is_closed: AtomicBool::new(false),
             label: credentials.label.as_bytes().to_vec(),
@@ -236,6 +239,7 @@ pub(crate) async fn take(agent: &Agent, events: &[Event]) -> io::Result<()> {
 fn offer(agent: &Agent, window: &mut Window, event: &Event) -> bool {
     let is_before_join = Some(event.time) <= *agent.exchange.joined_after.borrow();
     match window.insert(event.clone()) {
+        Offer::New if agent.exchange.announcements.take(event) => true,
         Offer::New if is_before_join || agent.exchange.early.is_echo(event) => {
             events::record(agent, Record::User(LamportTime(event.time)));
             true

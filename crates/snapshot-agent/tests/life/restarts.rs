@@ -53,6 +53,23 @@ fn a_killed_agent_is_back_without_seeds_and_hears_each_event_once() {
     assert_eq!((&rejoin["state"], &rejoin["remaining"]), (&json!("done"), &json!(0)));
 }
 
+/// Otherwise a kill before a peer has heard of that time would make the peer's next event old.
+#[test]
+fn an_agent_does_not_store_the_time_at_which_it_announces_its_clock() {
+    // Rarely, the peer announces its clock, too, and that time is stored.
+    wait_until("the announcement leaves the stored time alone", || {
+        let (_dir, file) = temporary("b");
+        fs::write(&file, "event-clock: 100\n").unwrap();
+        let a = Agent::start("a", &[]);
+        let b = Agent::start("b", &[&"--snapshot", &file, &"--join", &a.addr]);
+        a.wait_for_event_clock(102);
+        b.terminate();
+        b.end();
+        let text = fs::read_to_string(&file).unwrap();
+        text.lines().rfind(|line| line.starts_with("event-clock")) == Some("event-clock: 100")
+    });
+}
+
 #[test]
 fn a_running_agent_looks_for_the_members_that_it_loses() {
     let a = Agent::start("a", &[]);
